@@ -468,6 +468,8 @@ execute_role(RaftNode *node, const RaftAction *action)
 
 	if (to != RAFT_LEADER)
 		raft_order_depose(group);
+	if (leader != 0)
+		node->timed_out_at = 0;
 	node->role = to;
 	node->state_changed = true;
 	node->read_again = node->now;	/* ask the new leader for the read index */

@@ -20,7 +20,8 @@
  * by themselves, and are left to its own node worker.
  *
  * Time is counted in checks, not read from a clock.  So if the whole server is paused, or gets no
- * processor, that time does not count against a probe that was running.
+ * processor, that time does not count against a probe that was running.  While nothing is amiss, an idle
+ * group does not wake up for a check, but leaves it to its next heartbeat.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,6 +34,7 @@
 #include "libpq/pqcomm.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "server/group/priority.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "util/pg_private.h"
@@ -280,7 +282,7 @@ run_probes(RaftAvailability *state)
  * the result of its previous run counts, unless the probe has timed out.
  */
 static const char *
-probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
+probe_trouble(RaftAvailability *state, const RaftProbe *probe)
 {
 	int64		waited = probe->running ? state->checks - probe->started : 0;
 	int			error = probe->error;
@@ -289,6 +291,7 @@ probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
 		waited = Max(waited, state->checks - probe->awaited_since);
 	if (!probe->is_needed || probe->is_dropped)
 		return NULL;
+	state->is_calm &= waited == 0;
 	if (probe->kind == RAFT_PROBE_POSTMASTER)
 		return waited >= PROBE_TIMEOUT ? "the postmaster does not answer" :
 			error != 0 ? "the postmaster cannot fork new processes" : NULL;
@@ -417,15 +420,27 @@ publish_reason(RaftNode *node, const char *reason)
 static void
 check(RaftNode *node, RaftAvailability *state)
 {
-	const char *trouble = find_trouble(node, state);
 	const char *published = node->status.unavailable;
+	const char *trouble;
 
+	state->is_calm = published[0] == '\0' && raft_main_group(node->group) != node->group;
+	trouble = find_trouble(node, state);
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
 	if (trouble != NULL)
 		publish_reason(node, trouble);
 	else if (published[0] == '\0' || strcmp(published, LACKS_ROLES) == 0 || state->passed >= state->recovery)
 		publish_reason(node, refuses_logins(state) ? LACKS_ROLES : NULL);
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
+	state->is_calm &= trouble == NULL && state->without_roles == 0;
+}
+
+RaftTime
+raft_node_availability_deadline(RaftNode *node)
+{
+	RaftAvailability *state = &node->availability;
+
+	return state->check_at +
+		(state->is_calm ? raft_idle_heartbeat_interval() - (RaftTime) raft_heartbeat_interval_ms * 1000 : 0);
 }
 
 bool

@@ -62,7 +62,7 @@ raft_node_settings(RaftNode *node)
 		reported = raft_election_timeout_ms;
 	}
 
-	settings.heartbeat_interval = (RaftTime) raft_heartbeat_interval_ms * 1000;
+	settings.heartbeat_interval = node->heartbeat_interval = raft_node_heartbeat_interval(node);
 	settings.election_timeout = raft_election_timeout();
 	settings.commit_notice = COMMIT_NOTICE_US;
 	settings.max_batch_bytes = RAFT_MAX_BATCH_BYTES;
@@ -246,6 +246,7 @@ note_opened(void *arg, RaftNodeId peer)
 {
 	RaftNode   *node = arg;
 
+	node->active_at = node->now;
 	raft_log_note_met(node->writer, peer);
 	raft_node_check_addresses(node);
 }

@@ -21,11 +21,14 @@
  *
  * A single client never waits for any of this, and safety does not depend on it.
  *
+ * On a server with many groups, the idle ones also send their heartbeats less often.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
 #include "replication/order/order_shmem.h"
+#include "server/group/priority.h"
 #include "server/proposal/read.h"
 #include "worker/node.h"
 
@@ -202,4 +205,22 @@ raft_pace_deadline(RaftNode *node)
 	if (node->role == RAFT_LEADER && node->visible < node->ready)
 		deadline = Min(deadline, node->now + MAX_HOLD_US);
 	return deadline;
+}
+
+/* --- heartbeats --- */
+
+/*
+ * Only a leader's interval changes, so followers time out as early as ever.  The length of a lease does
+ * not depend on it either.  The main group keeps the configured interval, because its messages carry the
+ * priorities by which the server is chosen.  So does a leader that begins to miss its majority.
+ */
+RaftTime
+raft_node_heartbeat_interval(RaftNode *node)
+{
+	bool		is_idle = node->role == RAFT_LEADER && node->now >= node->active_at + raft_election_timeout() &&
+		node->commit == node->status.last && node->transfer_goal == 0 && node->drain_began == 0 &&
+		node->successor == 0 && node->now < node->published.quorum_contact + raft_election_timeout() / 2 &&
+		raft_main_group(node->group) != node->group;
+
+	return is_idle ? raft_idle_heartbeat_interval() : (RaftTime) raft_heartbeat_interval_ms * 1000;
 }

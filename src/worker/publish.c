@@ -105,6 +105,29 @@ term_at(void *core, RaftIndex index)
 	return raft_core_term_at(core, index);
 }
 
+/*
+ * Wakes the node workers that may be waiting for a change in this group (transfer.c).  The other groups
+ * wait for the main group, and its leader waits for them, but they do not wait for each other.  A drain
+ * that waits for another group's transaction learns of its end from the main group, or at its next heartbeat.
+ */
+static void
+wake_other_groups(RaftGroup *group)
+{
+	RaftGroup  *main_group = raft_main_group(group);
+
+	if (main_group != group)
+	{
+		if (raft_group_role(main_group) == RAFT_LEADER)
+			raft_group_wake_node(main_group);
+		return;
+	}
+	foreach_group(other)
+	{
+		if (other != group && (raft_group_role(other) == RAFT_LEADER || raft_group_role(group) == RAFT_LEADER))
+			raft_group_wake_node(other);
+	}
+}
+
 void
 raft_node_publish(RaftNode *node)
 {
@@ -119,6 +142,8 @@ raft_node_publish(RaftNode *node)
 	out->vote = status->vote;
 	out->leader = status->leader;
 	out->first = status->first;
+	if (out->last != status->last)
+		node->active_at = node->now;
 	out->last = status->last;
 	out->last_term = raft_core_term_at(node->core, status->last);
 	out->durable = status->durable;
@@ -163,13 +188,8 @@ raft_node_publish(RaftNode *node)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
 		raft_launcher_wake();
-
-		/* The leaders of the server's other groups may be waiting for this one (transfer.c). */
-		foreach_group(other)
-		{
-			if (other != group && raft_group_role(other) == RAFT_LEADER)
-				raft_group_wake_node(other);
-		}
+		node->active_at = node->now;
+		wake_other_groups(group);
 	}
 	node->state_changed = false;
 }

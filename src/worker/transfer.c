@@ -16,7 +16,8 @@
  *		hands over once all may	<--------------	RAFT_MAY_HAND_OVER; keeps its clients held
  *		learns of its new leader ------------->	hands over
  *
- * In a failover, the logs decide who can win each election.  So a node that wins on the wrong server
+ * In a failover, the other groups let the main group elect its leader first, and then campaign on that
+ * server.  But the logs decide who can win each election.  So a node that wins on the wrong server
  * is only an interim leader.  It admits no clients, whose sessions would end a second time, and hands
  * over as soon as it can.  If it cannot do so in time, it serves them after all.
  *
@@ -43,6 +44,9 @@
 
 /* For how many heartbeat intervals an interim leader waits for a known successor to get ready. */
 #define INTERIM_HEARTBEATS	10
+
+/* For how many heartbeat intervals a node lets the server that leads the main group campaign first. */
+#define AWAIT_HEARTBEATS	10
 
 /* For how many election timeouts the other groups wait for the main group to get a leader. */
 #define FOLLOW_TIMEOUTS		2
@@ -101,6 +105,42 @@ follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitte
 		*permitted = RAFT_MAY_HAND_OVER;
 	}
 	return peer == NULL ? 0 : peer->id;
+}
+
+/*
+ * An election on the wrong server would cost a transfer and a second election.  We wait only for a limited
+ * time, and not for a candidate that lacks entries of ours.  Waiting never affects our votes.
+ */
+bool
+raft_node_awaits_main_group(RaftNode *node)
+{
+	RaftGroup  *main_group = raft_main_group(node->group);
+	RaftTime	heartbeat = (RaftTime) raft_heartbeat_interval_ms * 1000;
+	RaftTime	contact = node->published.leader_contact;
+	RaftGroupStatus status;
+	const RaftPeerStatus *peer;
+
+	if (main_group == node->group || raft_group_role(main_group) == RAFT_LEADER ||
+		!node->identified || node->n_members == 1)
+		return false;
+	if (node->timed_out_at <= contact)
+		node->timed_out_at = node->now;
+	if (node->now >= node->timed_out_at + Min(AWAIT_HEARTBEATS * heartbeat, raft_election_timeout()) ||
+		node->asked_by_older_at > contact)
+		return false;
+
+	raft_group_get_status(main_group, &status);
+	peer = raft_peer_on(&node->status, raft_server_of(&status, status.leader));
+	if (peer != NULL && peer->id != node->published.leader && raft_peer_is_reached(node->peers, peer->id))
+		return true;
+
+	/*
+	 * The main group may have no leader yet, or be about to lose it, since the processes of a
+	 * server do not all end at once.  Or only our stream has broken, and our idle leader's next
+	 * heartbeat is still to come.  So we campaign only if the main group's leader outlasts both.
+	 */
+	return raft_group_contact(main_group) <
+		Max(node->timed_out_at, contact + raft_idle_heartbeat_interval()) + heartbeat;
 }
 
 /* Lets an interim leader wait for another INTERIM_HEARTBEATS, but not beyond node->follow_until. */
@@ -289,7 +329,7 @@ begin_transfer(RaftNode *node, RaftNodeId peer)
  * A server with a higher raft_pg.priority may need a moment to catch up, or to hear from the other
  * groups' new leaders.  We wait for it only half as long as those wait for us.  A peer that has not
  * answered may be the failed leader, so it gets just one heartbeat interval.  So does this server if
- * it has work left: that is usually only the first entries of the other groups' new leaders.
+ * it has work left, or more if it has many groups: that is usually only their new leaders' first entries.
  */
 static bool
 awaits_better(RaftNode *node, uint64 priority)
@@ -297,7 +337,7 @@ awaits_better(RaftNode *node, uint64 priority)
 	RaftTime	heartbeats = (node->now - node->established_at) / 1000 / raft_heartbeat_interval_ms;
 	int			configured = raft_configured_priority(priority);
 	bool		awaits = raft_priority > configured || raft_priority_is_avoided(priority) ||
-		(heartbeats == 0 && node->priority < node->lasting_priority);
+		(node->now < node->established_at + raft_idle_heartbeat_interval() && node->priority < node->lasting_priority);
 
 	for (uint32 i = 0; i < node->published.n_peers; i++)
 	{

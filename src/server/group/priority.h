@@ -43,6 +43,9 @@ extern bool raft_priority_is_avoided(uint64 priority);
  */
 extern RaftGroup *raft_main_group(RaftGroup *group);
 
+/* Returns the heartbeat interval of an idle group, in microseconds.  It grows with the number of groups. */
+extern RaftTime raft_idle_heartbeat_interval(void);
+
 /* --- switchover.c describes these functions --- */
 
 extern uint64 raft_server_of(const RaftGroupStatus *status, RaftNodeId id);

@@ -173,9 +173,21 @@ announce(RaftStream *stream)
 	return raft_inbox_put(stream->inbox, RAFT_INBOX_ARRIVAL, &arrival, sizeof(arrival));
 }
 
+/*
+ * Takes over the sender's last report of its progress, but no more than we know to be committed: a wrong
+ * number would stop the sender.  It does not repeat a report, so we call this again at each wake-up.
+ */
+static void
+believe_progress(RaftStream *stream)
+{
+	stream->marks.acknowledged = Max(stream->marks.acknowledged,
+									 Min(stream->progress, raft_group_ready(stream->group)));
+}
+
 RaftDelivery
 raft_stream_deliver(RaftStream *stream)
 {
+	believe_progress(stream);
 	if (!stream->announced && !announce(stream))
 		return RAFT_DELIVERY_STUCK;
 	stream->announced = true;
@@ -213,9 +225,8 @@ raft_stream_deliver(RaftStream *stream)
 
 		if (size == RAFT_PROGRESS_BYTES)
 		{
-			/* Believe no more than we know to be committed: a wrong number would stop the sender. */
-			stream->marks.acknowledged = Max(stream->marks.acknowledged,
-											 Min(get_u64(frame), raft_group_ready(stream->group)));
+			stream->progress = get_u64(frame);
+			believe_progress(stream);
 			stream->start += length;
 			continue;
 		}

@@ -54,6 +54,8 @@ typedef struct RaftStream
 	RaftTime	received_at;	/* when bytes last arrived */
 	RaftTime	answered_at;	/* when we last sent a keepalive */
 
+	RaftIndex	progress;		/* the index that the sender has last reported as durable and
+								 * committed */
 	RaftHighWater marks;
 } RaftStream;
 

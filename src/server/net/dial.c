@@ -319,6 +319,7 @@ static void
 begin_streaming(RaftLink *link, RaftTime now)
 {
 	link->stats.link = RAFT_LINK_STREAMING;
+	raft_link_end_dialing(link);
 	link->opened = true;
 	link->is_down = false;
 	link->clone_since = 0;

@@ -140,6 +140,21 @@ find_lack(void)
 }
 
 /*
+ * Returns false if shared memory shows that find_lack() would find nothing, so that a login need not read
+ * the labels of all databases.  The answer can be outdated for a moment, so backups do not rely on it.
+ */
+static bool
+may_lack_data(void)
+{
+	bool		may_lack = !raft_replicates_server() || raft_shared->differences.lacks_database ||
+		raft_shared->labels_changed || !raft_shared->has_no_empty_node || OidIsValid(raft_shared->empty_database);
+
+	foreach_group(group)
+		may_lack |= group->is_witness || raft_group_snapshot_wanted(group);
+	return may_lack;
+}
+
+/*
  * Like find_lack(), for a backup.  If this server has its main database, we first wait a little.  A new
  * database usually arrives in a moment, and a new server knows of the others only when its reconciler has
  * read raft.databases.
@@ -242,7 +257,7 @@ raft_incomplete_xact_event(XactEvent event)
 	else if (raft_leading_term(MyDatabaseId) == 0 || is_witness(MyDatabaseId))
 	{
 		lacked_data = raft_database_lacks_data(MyDatabaseId);
-		if (raft_is_operator(GetSessionUserId()))
+		if (raft_is_operator(GetSessionUserId()) && may_lack_data())
 			lack = find_lack();
 	}
 

@@ -187,6 +187,16 @@ raft_find_database(const char *name)
 	return rows == NIL ? InvalidOid : RAFT_FORM(pg_database, (HeapTuple) linitial(rows))->oid;
 }
 
+List *
+raft_database_rows(Oid database)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, Anum_pg_database_oid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(database));
+	return raft_catalog_scan(DatabaseRelationId, criticalSharedRelcachesBuilt ? DatabaseOidIndexId : InvalidOid,
+							 &key, 1, NULL);
+}
+
 bool
 raft_try_lock_shared_object(Oid catalog, Oid object, uint16 sub_id, LOCKMODE mode)
 {

@@ -103,4 +103,7 @@ extern List *raft_catalog_role_dependents(Oid role);
  */
 extern Oid	raft_find_database(const char *name);
 
+/* Likewise, returns a list with a copy of this database's row (HeapTuple), or NIL if there is none. */
+extern List *raft_database_rows(Oid database);
+
 #endif							/* RAFT_CATALOG_ROWS_H */

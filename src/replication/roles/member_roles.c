@@ -28,6 +28,7 @@
 #include "nodes/makefuncs.h"
 #include "server/group/group.h"
 #include "server/group/node_label.h"
+#include "server/group/shared.h"
 #include "server/group/status.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
@@ -117,7 +118,7 @@ static const char *
 login_problem(Oid role, Oid database, bool is_changed)
 {
 	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
-	HeapTuple	database_row = raft_catalog_object(DatabaseRelationId, database, NULL);
+	HeapTuple	database_row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(database));
 	Form_pg_authid form;
 	Datum		until;
 	bool		isnull;
@@ -132,7 +133,11 @@ login_problem(Oid role, Oid database, bool is_changed)
 		return "Its password would have expired.";
 	if (!isnull && is_changed && !TIMESTAMP_IS_NOEND(DatumGetTimestampTz(until)))
 		return "Its password would expire one day.";
-	if (database_row != NULL && !RAFT_FORM(pg_database, database_row)->datallowconn && HeapTupleHasExternal(database_row))
+	if (database_row == NULL)
+		return NULL;			/* it was dropped meanwhile */
+	if (!RAFT_FORM(pg_database, database_row)->datallowconn &&
+		(database_row = raft_catalog_object(DatabaseRelationId, database, NULL)) != NULL &&
+		HeapTupleHasExternal(database_row))
 		return "A database that allows no connections cannot have privileges for so many roles.";
 	if (form->rolsuper)
 		return NULL;
@@ -155,6 +160,36 @@ typedef struct MemberRole
 } MemberRole;
 
 /*
+ * Returns raft_member_roles() for a group.  Each statement about roles needs that for all groups, and
+ * parsing connection strings is slow, so we keep the result until the configuration changes.
+ */
+static List *
+cached_member_roles(RaftGroup *group)
+{
+	static struct
+	{
+		uint64		version;
+		List	   *names;
+	}			cache[RAFT_MAX_GROUPS];
+	int			n = group - raft_shared->groups;
+	uint64		version = raft_group_config_version(group);
+
+	if (cache[n].version != version || cache[n].names == NIL)
+	{
+		List	   *names = raft_member_roles(group->database);
+		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+		list_free_deep(cache[n].names);
+		cache[n].names = NIL;
+		foreach_ptr(String, name, names)
+			cache[n].names = lappend(cache[n].names, pstrdup(strVal(name)));
+		cache[n].version = version;
+		MemoryContextSwitchTo(context);
+	}
+	return cache[n].names;
+}
+
+/*
  * Returns a MemberRole for each role as which members can connect to this server at present, and for
  * missing ones, which the statement might create.
  */
@@ -163,14 +198,19 @@ raft_protected_roles(void)
 {
 	List	   *roles = NIL;
 
-	foreach_oid(database, raft_replicated_databases())
+	for (int n = 0; raft_shared != NULL && n < raft_shared->n_groups; n++)
 	{
-		foreach_ptr(String, name, raft_member_roles(database))
+		RaftGroup  *group = &raft_shared->groups[n];
+		Oid			database = group->database;
+
+		if (group->state == RAFT_GROUP_FREE || group->state == RAFT_GROUP_STOPPING)
+			continue;
+		foreach_ptr(char, name, cached_member_roles(group))
 		{
-			Oid			role = get_role_oid(strVal(name), true);
+			Oid			role = get_role_oid(name, true);
 			MemberRole *member = palloc(sizeof(MemberRole));
 
-			*member = (MemberRole) {strVal(name), database, OidIsValid(role), raft_role_may_copy(role)};
+			*member = (MemberRole) {pstrdup(name), database, OidIsValid(role), raft_role_may_copy(role)};
 			if (!member->existed || login_problem(role, database, false) == NULL)
 				roles = lappend(roles, member);
 		}
@@ -207,12 +247,13 @@ raft_check_member_roles(const List *roles, const RaftRoleChanges *changes, Node 
 	foreach_ptr(const MemberRole, member, roles)
 	{
 		Oid			role = get_role_oid(member->name, true);
-		const char *problem;
+		const char *problem = login_problem(role, member->database, list_member_oid(changes->roles, role));
 
-		if (!raft_database_is_replicated(member->database))
-			continue;			/* it was dropped meanwhile */
-		problem = login_problem(role, member->database,
-								list_member_oid(changes->roles, role));
+		/* Only replicated databases count.  We read the label last, because that is slow. */
+		if ((problem == NULL && !list_member_oid(unreported, role) &&
+			 (!member->could_copy || raft_role_may_copy(role))) ||
+			!raft_database_is_replicated(member->database))
+			continue;
 		if (problem != NULL && (member->existed || OidIsValid(role)))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_IN_USE),

@@ -504,8 +504,15 @@ raft_autostart_note_replicated(bool is_replicated)
 Oid
 raft_roles_database(void)
 {
+	Oid			likely = raft_shared == NULL ? InvalidOid : raft_shared->roles_database;
 	int			highest;
 
+	/*
+	 * Each login calls this, so avoid reading all labels.  Only one database can have
+	 * CONFIRMED_RANK.
+	 */
+	if (OidIsValid(likely) && rank_of(likely) == CONFIRMED_RANK)
+		return likely;
 	return find_ranks(&highest);
 }
 

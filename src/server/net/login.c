@@ -208,12 +208,11 @@ await_unlocked(const Port *port)
 static Oid
 find_closed_database(const Port *port)
 {
-	foreach_tuple(row, raft_catalog_all(DatabaseRelationId, NULL))
+	foreach_tuple(row, raft_database_rows(raft_find_database(port->database_name)))
 	{
 		Form_pg_database form = RAFT_FORM(pg_database, row);
 
-		if (!form->datallowconn && form->oid != Template0DbOid &&
-			strcmp(NameStr(form->datname), port->database_name) == 0 && !HeapTupleHasExternal(row))
+		if (!form->datallowconn && form->oid != Template0DbOid && !HeapTupleHasExternal(row))
 			return form->oid;
 	}
 	return InvalidOid;

@@ -19,7 +19,10 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
 #include "utils/pg_lsn.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/uuid.h"
 
 /* How long a WAL sender may neglect its consumer in order to get a position into the log. */
@@ -56,6 +59,30 @@ typedef struct Change
 /* --- reading --- */
 
 /*
+ * Returns copies of all rows of raft.feeds, ordered by name.  Each confirmation leaves old row versions,
+ * which a sequential scan would have to read.  So we go from one name to the next in the primary key.
+ */
+static List *
+read_rows(Relation table)
+{
+	/* For a table without a syscache, GetCatalogSnapshot() takes a new snapshot each time. */
+	Snapshot	snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(table)));
+	List	   *rows = NIL;
+	HeapTuple	row;
+	ScanKeyData key;
+	bool		is_null;
+
+	while ((row = raft_table_last_row(table, &key, rows != NIL ? 1 : 0, snapshot)) != NULL)
+	{
+		rows = lcons(row, rows);
+		ScanKeyInit(&key, FEED_NAME + 1, BTLessStrategyNumber, F_NAMELT,
+					heap_getattr(row, FEED_NAME + 1, RelationGetDescr(table), &is_null));
+	}
+	UnregisterSnapshot(snapshot);
+	return rows;
+}
+
+/*
  * A feed of another group is lost: raft_recover() and raft_start() begin a new group, whose log may
  * have other entries at the consumer's position.
  */
@@ -66,8 +93,7 @@ raft_feeds_read(void)
 	Relation	table = raft_table_open(&raft_feeds_table, AccessShareLock);
 	List	   *feeds = NIL;
 
-	/* For a table without a syscache, GetCatalogSnapshot() takes a new snapshot each time. */
-	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), NULL))
+	foreach_tuple(tuple, read_rows(table))
 	{
 		RaftFeed   *feed = palloc(sizeof(RaftFeed));
 		Datum		values[FEED_COLUMNS];
@@ -229,7 +255,7 @@ execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	Datum		values[FEED_COLUMNS];
 	bool		nulls[FEED_COLUMNS] = {false};
 
-	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), NULL))
+	foreach_tuple(tuple, read_rows(table))
 	{
 		Datum		old[FEED_COLUMNS];
 

@@ -90,6 +90,8 @@ search(const RaftOriginRow *key, int n_keys)
 {
 	Relation	relation = raft_table_open(&raft_origins_table, AccessShareLock);
 	List	   *origins = NIL;
+	List	   *tuples = NIL;
+	HeapTuple	only;
 	ScanKeyData keys[3];
 
 	ScanKeyInit(&keys[0], COLUMN_NAME + 1, BTEqualStrategyNumber, F_TEXTEQ,
@@ -99,8 +101,12 @@ search(const RaftOriginRow *key, int n_keys)
 	ScanKeyInit(&keys[2], COLUMN_RELID + 1, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(key->table));
 	PushActiveSnapshot(GetLatestSnapshot());
-	foreach_tuple(tuple, raft_catalog_scan(RelationGetRelid(relation), raft_primary_key(relation),
-										   keys, n_keys, GetActiveSnapshot()))
+	if (n_keys < (int) lengthof(keys))
+		tuples = raft_catalog_scan(RelationGetRelid(relation), raft_primary_key(relation), keys, n_keys,
+								   GetActiveSnapshot());
+	else if ((only = raft_table_last_row(relation, keys, n_keys, GetActiveSnapshot())) != NULL)
+		tuples = list_make1(only);
+	foreach_tuple(tuple, tuples)
 		origins = lappend(origins, deform(relation, tuple));
 	PopActiveSnapshot();
 	table_close(relation, AccessShareLock);

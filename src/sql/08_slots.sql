@@ -2,7 +2,7 @@
 -- in place of PostgreSQL's functions for slots.
 
 CREATE TABLE raft.feeds (
-    name         name NOT NULL,
+    name         name NOT NULL PRIMARY KEY,
     plugin       name NOT NULL,
     group_id     uuid NOT NULL,
     created      bigint NOT NULL,

@@ -55,7 +55,7 @@ static void
 execute_trial(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	Relation	table = raft_table_open(&raft_applied_table, RowExclusiveLock);
-	HeapTuple	row = raft_first_row(table, SnapshotSelf);
+	HeapTuple	row = raft_only_row(table, SnapshotSelf);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 

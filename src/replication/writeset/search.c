@@ -251,12 +251,18 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 	return search;
 }
 
+/* Returns true if we search all key columns of a unique index. */
+static bool
+has_unique_index(const RaftSearch *search)
+{
+	return search->index != NULL && search->index->rd_index->indisunique &&
+		search->n_keys == search->index->rd_index->indnkeyatts;
+}
+
 bool
 raft_search_improve(const RaftSearch *search)
 {
-	return (search->index == NULL || !search->index->rd_index->indisunique ||
-			search->n_keys < search->index->rd_index->indnkeyatts) &&
-		raft_provide_search_index(search->table, search->key);
+	return !has_unique_index(search) && raft_provide_search_index(search->table, search->key);
 }
 
 Oid
@@ -455,7 +461,7 @@ note_missed(RaftSearch *search)
 		values[i] = search->keys[i].sk_argument;
 		nulls[i] = (search->keys[i].sk_flags & SK_ISNULL) != 0;
 	}
-	if (search->index->rd_index->indisunique && search->n_keys == search->index->rd_index->indnkeyatts)
+	if (has_unique_index(search))
 		search->missed_key = BuildIndexValueDescription(search->index, values, nulls);
 	search->has_missed = true;
 	MemoryContextSwitchTo(context);
@@ -467,12 +473,18 @@ note_missed(RaftSearch *search)
  * Gives up when the non-matching rows that the index has returned since raft_search_restart() have
  * cost as much as a scan of the table.  Dead rows count too, since we may have deleted many rows
  * with equal keys.
+ *
+ * If the key is unique, all other entries for it are old versions of the row.  An old MVCC snapshot can
+ * keep any number of them, which a standby would never read.  A B-tree orders equal keys by their TIDs,
+ * so we scan backward, and meet the newest version first.
  */
 static bool
 find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
+	ScanDirection direction = has_unique_index(search) ? BackwardScanDirection : ForwardScanDirection;
+
 	index_rescan(search->index_scan, search->keys, search->n_keys, NULL, 0);
-	while (index_getnext_tid(search->index_scan, ForwardScanDirection) != NULL)
+	while (index_getnext_tid(search->index_scan, direction) != NULL)
 	{
 		if (index_fetch_heap(search->index_scan, found) && has_key(search, found, wanted))
 			return true;

@@ -89,7 +89,7 @@ get_applied(Relation relation, Snapshot snapshot)
 {
 	HeapTuple	tuple = fetch_applied(relation, snapshot);
 
-	if (tuple == NULL && (tuple = raft_first_row(relation, snapshot)) == NULL)
+	if (tuple == NULL && (tuple = raft_only_row(relation, snapshot)) == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("table \"%s.applied\" has no row", RAFT_SCHEMA)));
@@ -246,7 +246,7 @@ RaftIndex
 raft_defined_latest(void)
 {
 	Relation	relation = raft_table_open(&raft_defined_table, AccessShareLock);
-	HeapTuple	row = raft_first_row(relation, SnapshotSelf);
+	HeapTuple	row = raft_only_row(relation, SnapshotSelf);
 	Datum		value = Int64GetDatum(0);
 	bool		isnull;
 

@@ -99,7 +99,7 @@ raft_node_row_read(RaftNodeRow *row)
 {
 	Relation	relation = raft_table_open(&raft_node_table, AccessShareLock);
 	Snapshot	snapshot = RegisterSnapshot(raft_latest_snapshot());
-	HeapTuple	tuple = raft_first_row(relation, snapshot);
+	HeapTuple	tuple = raft_only_row(relation, snapshot);
 
 	if (tuple != NULL)
 		fill_row(relation, tuple, row);
@@ -159,7 +159,7 @@ get_column(Relation relation, HeapTuple tuple, int column, Oid type)
 static void
 fill_cache(Relation relation, Snapshot snapshot)
 {
-	HeapTuple	tuple = raft_first_row(relation, snapshot);
+	HeapTuple	tuple = raft_only_row(relation, snapshot);
 
 	cached_answer = tuple != NULL &&
 		!DatumGetBool(get_column(relation, tuple, NODE_WITNESS, BOOLOID));
@@ -257,7 +257,7 @@ set_column(int column, Datum value, bool isnull)
 {
 	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	HeapTuple	tuple = raft_first_row(relation, snapshot);
+	HeapTuple	tuple = raft_only_row(relation, snapshot);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
@@ -279,7 +279,7 @@ raft_node_row_delete(void)
 {
 	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	HeapTuple	tuple = raft_first_row(relation, snapshot);
+	HeapTuple	tuple = raft_only_row(relation, snapshot);
 
 	if (tuple != NULL)
 		raft_table_delete(relation, &tuple->t_self);

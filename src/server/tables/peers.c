@@ -21,6 +21,7 @@
 #include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "storage/procarray.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -126,11 +127,15 @@ bool
 raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
 {
 	Relation	relation = raft_table_open(&raft_peers_table, AccessShareLock);
-	HeapTuple	tuple =
-		raft_table_search(&raft_peers_table, relation, PEER_NODE_ID, (int32) node_id);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	ScanKeyData key;
+	HeapTuple	tuple;
 	Datum		values[PEER_COLUMNS];
 	bool		nulls[PEER_COLUMNS];
 
+	ScanKeyInit(&key, PEER_NODE_ID + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) node_id));
+	tuple = raft_table_last_row(relation, &key, 1, snapshot);
+	UnregisterSnapshot(snapshot);
 	memset(row, 0, sizeof(*row));
 	ItemPointerSetInvalid(&row->tid);
 	row->node_id = node_id;

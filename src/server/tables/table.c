@@ -537,17 +537,16 @@ raft_table_search(const RaftTable *table, Relation relation, int column, int64 v
 {
 	Snapshot	snapshot = RegisterSnapshot(raft_latest_snapshot());
 	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	bool		is_short = table->columns[column].type == INT4OID;
 	HeapTuple	tuple;
 	bool		found = false;
 
-	Assert(is_short || table->columns[column].type == INT8OID);
+	Assert(table->columns[column].type == INT8OID);
 	while (!found && (tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
 	{
 		bool		null;
 		Datum		datum = heap_getattr(tuple, column + 1, RelationGetDescr(relation), &null);
 
-		found = !null && (is_short ? DatumGetInt32(datum) : DatumGetInt64(datum)) == value;
+		found = !null && DatumGetInt64(datum) == value;
 	}
 	tuple = found ? heap_copytuple(tuple) : NULL;
 	table_endscan(scan);
@@ -568,13 +567,49 @@ raft_table_contains(const RaftTable *table, int column, int64 value)
 	return true;
 }
 
-HeapTuple
-raft_first_row(Relation relation, Snapshot snapshot)
+/* Returns a copy of the first row that a scan finds, or NULL, and ends the scan. */
+static HeapTuple
+finish_scan(TableScanDesc scan)
 {
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
 	HeapTuple	tuple = heap_copytuple(heap_getnext(scan, ForwardScanDirection));
 
 	table_endscan(scan);
+	return tuple;
+}
+
+/*
+ * While an old MVCC snapshot keeps the dead versions of the row from being removed, the table grows, and
+ * the live version is in the last page.  So we look there first.
+ */
+HeapTuple
+raft_only_row(Relation relation, Snapshot snapshot)
+{
+	TableScanDesc scan = table_beginscan_strat(relation, snapshot, 0, NULL, true, false);
+	BlockNumber n_blocks = ((HeapScanDesc) scan)->rs_nblocks;
+	HeapTuple	tuple;
+
+	if (n_blocks <= 1)
+		return finish_scan(scan);
+	heap_setscanlimits(scan, n_blocks - 1, 1);
+	tuple = finish_scan(scan);
+	return tuple != NULL ? tuple : finish_scan(raft_beginscan(relation, snapshot));
+}
+
+/*
+ * A B-tree orders equal keys by their TIDs.  So a backward scan meets the newest version of a row first,
+ * however many older ones an old MVCC snapshot is keeping.
+ */
+HeapTuple
+raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot)
+{
+	Relation	index = index_open(raft_primary_key(relation), AccessShareLock);
+	SysScanDesc scan = systable_beginscan_ordered(relation, index, snapshot, n_keys, keys);
+	HeapTuple	tuple = heap_copytuple(systable_getnext_ordered(scan, BackwardScanDirection));
+
+	/* With SnapshotSelf, we could miss both versions of a row whose update commits meanwhile. */
+	Assert(IsMVCCSnapshot(snapshot));
+	systable_endscan_ordered(scan);
+	index_close(index, AccessShareLock);
 	return tuple;
 }
 
@@ -594,7 +629,7 @@ raft_table_read_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, AccessShareLock);
 	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
-	HeapTuple	tuple = raft_first_row(relation, snapshot);
+	HeapTuple	tuple = raft_only_row(relation, snapshot);
 
 	if (tuple != NULL)
 	{
@@ -613,7 +648,7 @@ void
 raft_table_replace_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, RowExclusiveLock);
-	HeapTuple	old = raft_first_row(relation, SnapshotSelf);	/* SnapshotSelf avoids
+	HeapTuple	old = raft_only_row(relation, SnapshotSelf);	/* SnapshotSelf avoids
 																 * serialization conflicts */
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS] = {false};
 

@@ -139,7 +139,7 @@ extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTup
 							  Datum *values, bool *nulls);
 
 /*
- * raft_table_search() returns a copy of the first row that has this value in an integer or bigint
+ * raft_table_search() returns a copy of the first row that has this value in a bigint
  * column, numbered from 0, or NULL.  raft_table_contains() only says whether there is one.  Both
  * scan the table, and see what other transactions have just committed.
  */
@@ -153,8 +153,15 @@ extern bool raft_table_contains(const RaftTable *table, int column, int64 value)
  */
 extern Snapshot raft_latest_snapshot(void);
 
-/* Returns a palloc'd copy of the first row that the snapshot sees, or NULL if there is none. */
-extern HeapTuple raft_first_row(Relation relation, Snapshot snapshot);
+/* For a table with at most one row: returns a palloc'd copy of it as the snapshot sees it, or NULL. */
+extern HeapTuple raft_only_row(Relation relation, Snapshot snapshot);
+
+/*
+ * Returns a copy of the row with the highest primary key among those that match the scan keys, or NULL.
+ * The snapshot must be a registered or active MVCC snapshot.  Use this for rows that are updated often:
+ * it does not read their old versions.
+ */
+extern HeapTuple raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot);
 
 /* Returns a copy of the row with this primary key, as SnapshotSelf sees it, or NULL. */
 extern HeapTuple raft_table_lookup(Relation relation, ScanKey keys, int n_keys);

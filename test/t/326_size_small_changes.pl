@@ -78,7 +78,7 @@ like(everywhere($rights), qr/^\w{32}$/,
 # The bodies have equal lengths, so the checksum of a row does not tell them apart.
 logged(
 	q{CREATE TABLE doc (id int PRIMARY KEY, path text UNIQUE, span int4range, body text,
-		EXCLUDE USING gist (span WITH &&));
+		EXCLUDE USING gist (span WITH &&)) WITH (fillfactor = 50);
 	CREATE UNIQUE INDEX ON doc (upper(path));
 	ALTER TABLE doc ALTER body SET STORAGE EXTERNAL;
 	INSERT INTO doc (id, body) SELECT g, repeat(md5(g::text), 100) FROM generate_series(1, 600) g});
@@ -86,9 +86,13 @@ my $docs  = q{SELECT md5(string_agg(doc::text, '' ORDER BY id)) FROM doc};
 my $toast = q{SELECT pg_relation_size(reltoastrelid) FROM pg_class WHERE relname = 'doc'};
 my $size  = $cluster->value($follower, $toast);
 
-my $swap = 'UPDATE doc SET id = -id WHERE id <= 20; UPDATE doc SET id = 21 + id WHERE id < 0';
-
-cmp_ok(logged($swap), '<', 2000,
+# The new version of 2 comes after the old one of 4 in the index, and that of 6 before the old one of 600.
+cmp_ok(
+	logged(
+		q{UPDATE doc SET id = -id WHERE id IN (2, 4, 6, 600);
+		UPDATE doc SET id = id + CASE WHEN id > -6 THEN 6 ELSE 606 END WHERE id < 0}),
+	'<',
+	1000,
 	'rows that swap their primary keys do not send their large values');
 like(everywhere($docs), qr/^\w{32}$/, 'each of these rows keeps its own large value on all nodes');
 cmp_ok(logged('UPDATE doc SET path = id, span = int4range(id, id + 1)'),
@@ -107,7 +111,9 @@ is($cluster->value($follower, $toast), $size, 'a follower has not stored the lar
 logged(
 	q{CREATE FUNCTION public.same(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1; END';
 	CREATE INDEX ON doc (same(id))},
-	"$swap AND id > -10; SET LOCAL TimeZone = 'Asia/Tokyo'; UPDATE doc SET id = 21 + id WHERE id < 0"
+	q{UPDATE doc SET id = -id WHERE id IN (2, 4, 6, 600); UPDATE doc SET id = id + 6 WHERE id = -2;
+	UPDATE doc SET id = 600 WHERE id = -6; SET LOCAL TimeZone = 'Asia/Tokyo';
+	UPDATE doc SET id = id + CASE WHEN id > -6 THEN 6 ELSE 606 END WHERE id < 0}
 );
 like(everywhere($docs), qr/^\w{32}$/,
 	'rows can swap their keys while the settings for an index change');

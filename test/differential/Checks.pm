@@ -178,9 +178,14 @@ UNION ALL SELECT 'all', concat_ws(' ', 'large object', oid, lomowner::regrole, m
 FROM pg_largeobject_metadata
 UNION ALL SELECT 'all', concat_ws(' ', 'role', rolname, rolinherit, rolbypassrls, rolconfig)
 FROM pg_roles WHERE rolname !~ '^(pg_|raft$)'
-UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole) FROM pg_auth_members
-WHERE member::regrole::text <> 'raft'
-UNION ALL SELECT 'all', 'settings ' || setconfig::text FROM pg_db_role_setting
+UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole, admin_option)
+FROM pg_auth_members WHERE member::regrole::text <> 'raft'
+UNION ALL SELECT 'all', concat_ws(' ', 'settings', setrole::regrole, setdatabase <> 0, setconfig)
+FROM pg_db_role_setting
+UNION ALL SELECT 'all', concat_ws(' ', 'parameter', parname, unnest(paracl)) FROM pg_parameter_acl
+UNION ALL SELECT 'all', 'database ' || string_agg(item::text, ' ' ORDER BY n)
+FROM pg_database, unnest(datacl) WITH ORDINALITY acl (item, n)
+WHERE datname = current_database() AND item::text ~ '^(alice|bob)=' HAVING count(*) > 0
 END
 
 # Fails unless two lists have the same lines, each as often.

@@ -289,6 +289,30 @@ sub role
 		"ALTER DATABASE app SET $setting");
 }
 
+# Changes a few of the memberships, privileges and settings of roles and of the database.  Followers get only the
+# difference, so the statements often concern the same items.
+sub role_parts
+{
+	my $change = sub {
+		my $role    = pick(qw(alice bob));
+		my $group   = pick(qw(pg_read_all_stats pg_signal_backend));
+		my $subject = pick("ROLE $role", "ROLE $role IN DATABASE app", 'DATABASE app');
+		my $setting = 'part.' . pick(qw(a ab b));
+		my $what =
+		  pick('CREATE ON DATABASE app', 'TEMP ON DATABASE app', "SET ON PARAMETER $setting");
+
+		return pick(
+			"GRANT $group TO $role" . maybe(40, ' WITH ADMIN OPTION'),
+			'REVOKE ' . maybe(30, 'ADMIN OPTION FOR ') . "$group FROM $role CASCADE",
+			"GRANT $what TO $role" . maybe(40, ' WITH GRANT OPTION'),
+			'REVOKE ' . maybe(30, 'GRANT OPTION FOR ') . "$what FROM $role CASCADE",
+			("ALTER $subject SET $setting = " . pick(1, 2, 3)) x 2,
+			"ALTER $subject RESET $setting");
+	};
+
+	return map { $change->() } 1 .. pick(2, 4, 8);
+}
+
 # One statement that names both a temporary object and a permanent one.
 sub mixed
 {
@@ -345,6 +369,7 @@ our @productions = (
 	[ grantees            => 4, \&grantees ],
 	[ 'mixed objects'     => 2, \&mixed ],
 	[ 'catalog'           => 1, \&direct_change ],
+	[ 'role parts'        => 4, \&role_parts ],
 	[ role                => 2, \&role ]);
 
 1;

@@ -335,6 +335,16 @@ sql($follower, qq{$local CREATE ROLE "r had" SUPERUSER IN ROLE pg_write_server_f
 	ALTER ROLE "r had" SET jit = off; CREATE ROLE taken LOGIN; DROP ROLE "r three"});
 replicates(q{CREATE ROLE "r had"; ALTER ROLE "r three" LOGIN},
 	'a role that a follower has already, or lacks, becomes like the leader\'s');
+sql($leader, 'GRANT pg_monitor TO "r three"');
+catch_up();
+sql($follower, qq{$local DROP ROLE "r three"});
+sql($leader,   'ALTER ROLE "r three" SET jit = off');
+catch_up();
+like(
+	server_log($follower),
+	qr/WARNING:  role "r three" may have other memberships/,
+	'a follower warns if it gets only a difference of a role that it does not have');
+replicates('ALTER ROLE "r three"', 'a bare ALTER ROLE repairs a role on all nodes');
 sql($leader, 'ALTER ROLE "r had" RENAME TO taken');
 catch_up();
 is( sql($follower, q{SELECT rolname, rolcanlogin FROM pg_roles WHERE rolname ~ '^taken' ORDER BY 1}

@@ -5,6 +5,7 @@
 use strict;
 use warnings;
 
+use List::Util qw(sum);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftExtra;
@@ -68,7 +69,11 @@ sub find_leader
 my $state = q{SELECT string_agg(line, E'\n' ORDER BY line) FROM (
 	SELECT (to_jsonb(r) - 'oid')::text || coalesce(shobj_description(oid, 'pg_authid'), '')
 		FROM pg_authid r WHERE rolname !~ '^(pg_|raft$)'
-	UNION ALL SELECT concat_ws(' ', roleid::regrole, member::regrole) FROM pg_auth_members
+	UNION ALL SELECT concat_ws(' ', roleid::regrole, member::regrole) || repeat('*', admin_option::int)
+		FROM pg_auth_members
+	UNION ALL SELECT concat_ws(' ', parname, unnest(paracl)) FROM pg_parameter_acl
+	UNION ALL SELECT concat_ws(' ', classid::regclass, refobjid::regrole, deptype) FROM pg_shdepend
+		WHERE dbid = 0
 	UNION ALL SELECT concat_ws(' ', datname, setrole::regrole, setconfig)
 		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase
 	UNION ALL SELECT concat_ws(' ', datname, datdba::regrole, datconnlimit, datacl,
@@ -170,6 +175,87 @@ all_show(qr/twin=r/, 'all servers have a role that two appliers were creating');
 ok( !$cluster->node($follower)->log_contains('ERROR: +duplicate key'),
 	'an applier finds the role that the applier of another group is just committing');
 execute('app', 'DROP OWNED BY twin; DROP ROLE twin');
+
+# --- a change costs what it changes ---
+
+# Returns a statement that executes this format() string for the numbers up to 100.
+sub each_of
+{
+	return "DO \$\$BEGIN FOR i IN 1 .. 100 LOOP EXECUTE format('$_[0]', i); END LOOP; END\$\$";
+}
+
+my %session = map { $_ => $cluster->client($leader, dbname => $_) } @databases;
+
+# Returns the size of the entries in the logs of both groups.
+sub log_bytes
+{
+	return sum map { $session{$_}->value('SELECT sum(length(command)) FROM raft.log') } @databases;
+}
+
+execute('postgres', 'CREATE ROLE gate LOGIN CREATEROLE; GRANT CREATE ON DATABASE app TO gate');
+execute(
+	'postgres',
+	each_of(
+		'CREATE ROLE u%1$s ROLE gate; GRANT CONNECT ON DATABASE app TO u%1$s;
+		ALTER ROLE gate SET my.s%1$s = 1; ALTER ROLE u%1$s IN DATABASE app SET my.s = 1;
+		ALTER DATABASE app SET my.s%1$s = 1; GRANT SET ON PARAMETER my.p%1$s TO gate;
+		GRANT SET ON PARAMETER my.p TO u%1$s'));
+foreach my $database (@databases)
+{
+	my @large = grep {
+		my $before = log_bytes();
+
+		$session{$database}->value($_);
+		log_bytes() - $before > 1500;
+	  } 'SET ROLE gate; CREATE ROLE new ROLE gate; RESET ROLE',
+	  'GRANT new TO gate WITH ADMIN OPTION',
+	  'REVOKE u7 FROM gate', 'GRANT gate TO u7', 'REVOKE gate FROM u7',
+	  "ALTER ROLE gate PASSWORD '$database'",
+	  "ALTER ROLE gate SET my.s7 = $database",
+	  'ALTER ROLE gate RESET my.s8; ALTER ROLE gate SET my.s8 = 2',
+	  "ALTER DATABASE app SET my.s7 = $database",    'ALTER DATABASE app RESET my.s9',
+	  'ALTER ROLE new IN DATABASE app SET my.s = 2', 'GRANT CONNECT ON DATABASE app TO new',
+	  'REVOKE CONNECT ON DATABASE app FROM u7; GRANT TEMP ON DATABASE app TO u7, u8',
+	  'GRANT SET ON PARAMETER my.p TO gate, new', 'REVOKE SET ON PARAMETER my.p FROM gate',
+	  'DROP OWNED BY new; DROP ROLE new', 'CREATE SCHEMA s AUTHORIZATION gate', 'DROP SCHEMA s';
+
+	is(join('; ', @large),
+		'',
+		"in $database, an entry has no memberships, privileges or settings that stay as they are");
+	all_show(
+		qr/^app .*u100=c.*u7=T.*my.s100=1,my.s8=2/ms,
+		"all servers have the changes from $database, with privileges and settings in the same order"
+	);
+}
+
+my $watcher = $cluster->client($leader);    # has no pending statistics
+$watcher->value('BEGIN; CREATE ROLE new ROLE gate');
+cmp_ok(
+	$watcher->value(
+		q{SELECT sum(pg_stat_get_xact_tuples_returned(c::regclass))
+		FROM unnest('{pg_authid,pg_auth_members,pg_db_role_setting,pg_parameter_acl}'::text[]) c}),
+	'<',
+	50,
+	'a statement does not read the other roles');
+$watcher->value('COMMIT');
+$_->close foreach $watcher, values %session;
+catch_up($follower, 'postgres');
+is( ask($follower, 'postgres', q{SELECT count(*) FROM pg_auth_members WHERE member = 'gate'::regrole
+		AND xmin = (SELECT xmin FROM pg_auth_members WHERE roleid = 'new'::regrole)}),
+	1,
+	'a follower writes only the membership that is new');
+
+$cluster->locally($leader, 'CREATE ROLE own IN ROLE u1; ALTER ROLE own SET jit = off');
+execute('app', 'GRANT u2 TO own');
+all_show(qr/^own \{jit=off\}.*^u1 own\n.*^u2 own\n/ms,
+	'a local role that is changed from another database reaches the other servers in full');
+
+execute('app', each_of(q{ALTER ROLE own SET my.s%1$s = ''%1$3000s''}));
+all_show(qr/^own .*my.s100= /m, 'changes for another group can exceed raft_pg.max_command_size');
+execute('app', 'DROP OWNED BY gate, ' . join(', ', map { "u$_" } 1 .. 100));
+execute('app',
+	each_of('DROP ROLE u%1$s; ALTER DATABASE app RESET my.s%1$s') . '; DROP ROLE gate, own, new');
+all_show(without('(u100|gate|my\.)'), 'no server keeps anything of many dropped roles');
 
 end_unless_extra();
 

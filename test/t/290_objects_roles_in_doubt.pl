@@ -39,6 +39,7 @@ sub hold_commit
 
 run('CREATE ROLE dev LOGIN; CREATE ROLE ann; CREATE ROLE staff; CREATE ROLE readers IN ROLE pg_read_all_data'
 );
+run('CREATE ROLE above ROLE staff; CREATE ROLE below IN ROLE dev');
 run("CREATE DATABASE $_ OWNER dev") foreach qw(sick shop);
 $cluster->settle;
 
@@ -121,13 +122,13 @@ foreach my $database (qw(postgres shop))
 	is(run($_, dbname => $database), 'ok', "a change in doubt does not hold up $_ in $database")
 	  or die
 	  foreach 'ALTER ROLE ann CONNECTION LIMIT 3', 'GRANT CONNECT ON DATABASE shop TO dev',
-	  'CREATE ROLE other', 'DROP ROLE other';
+	  'CREATE ROLE other IN ROLE staff', 'DROP ROLE other';
 	like(
 		run($_, dbname => $database),
 		qr/^40001.*in doubt/,
 		"$_ in $database conflicts with a change in doubt")
 	  foreach 'ALTER ROLE dev NOLOGIN', 'GRANT dev TO staff', 'DROP ROLE staff', 'CREATE ROLE new',
-	  'ALTER ROLE ann RENAME TO new',
+	  'ALTER ROLE ann RENAME TO new', 'GRANT below TO above',
 	  'ALTER DATABASE postgres CONNECTION LIMIT 50';
 }
 is(run('DROP DATABASE IF EXISTS missing'),

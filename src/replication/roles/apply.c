@@ -55,7 +55,7 @@ of_kind(const List *records, RaftRecordKind kind)
 }
 
 /*
- * Returns true if the list contains a full description, a drop or a rename of a role.  Such
+ * Returns true if the list contains a RAFT_RECORD_ROLE, a drop or a rename of a role.  Such
  * records come only from the one group on the sender's server that replicates its roles.  Any
  * other group sends only the properties of its database, and RAFT_RECORD_STAND_IN records for
  * creating missing roles.
@@ -165,6 +165,9 @@ rename_role(const Applying *applying, const RaftRecord *record)
  * on which objects of this server still depend is only disabled: it loses its attributes, password,
  * memberships and settings.  It is dropped later, when it is unused (other_logs.c).
  *
+ * If a record has a key, a role with another key is left alone.  It is a new role of the same name,
+ * which the leader has already when it applies a transaction that spans groups.
+ *
  * All roles are disabled before the first is dropped, since one of them may be the grantor of
  * another's membership, and could not be dropped while that membership exists.
  */
@@ -180,6 +183,8 @@ drop_roles(const Applying *applying, const List *records)
 		Oid			role = get_role_oid(name, true);
 
 		raft_role_unlist(name);
+		if (record->value[0] != '\0' && strcmp(raft_role_key(role, NULL), record->value) != 0)
+			continue;
 		if (role == BOOTSTRAP_SUPERUSERID)
 			warn_kept(name, "It is the bootstrap superuser.");
 		else if (is_member_role(applying, name))
@@ -253,7 +258,7 @@ match_names(const Applying *applying, const List *records)
 static void
 keep_password(const Applying *applying, Oid role, RaftRecord *record)
 {
-	const char *own = raft_record_value(raft_describe_role(role, NULL), RAFT_RECORD_PASSWORD, "");
+	const char *own = raft_record_value(raft_describe_role_briefly(role, NULL), RAFT_RECORD_PASSWORD, "");
 
 	foreach_ptr(RaftRecord, part, raft_record_parts(record, RAFT_RECORD_PASSWORD))
 	{
@@ -289,7 +294,7 @@ locks_out_administrator(Oid role, const RaftRecord *record)
 {
 	return raft_record_has(record, RAFT_OPTION_SUPERUSER) &&
 		!raft_record_has(record, RAFT_OPTION_LOGIN) && superuser_arg(role) &&
-		raft_record_has(raft_describe_role(role, NULL), RAFT_OPTION_LOGIN) &&
+		raft_record_has(raft_describe_role_briefly(role, NULL), RAFT_OPTION_LOGIN) &&
 		!raft_role_is_listed(record->name, NULL);
 }
 
@@ -319,6 +324,11 @@ apply_role(const Applying *applying, RaftRecord *record)
 		warn_kept(record->name, "It is a superuser of this server, and could no longer log in.");
 		return false;
 	}
+	if (raft_record_needs_full(record) || (!OidIsValid(role) && raft_record_is_difference(record)))
+		ereport(WARNING,
+				(errmsg("role \"%s\" may have other memberships, privileges or settings on this server",
+						record->name),
+				 errhint("Execute ALTER ROLE without any options on the leader.")));
 	raft_role_list(record->name);
 	if (OidIsValid(role) && is_member_role(applying, record->name))
 	{
@@ -386,15 +396,13 @@ apply_roles(const Applying *applying, const List *records)
 			apply_role(applying, record) : create_stand_in(record))
 			taken = lappend(taken, record);
 	}
+	raft_store_role_parts(taken);
+
+	/* The governing group may have dropped these roles already, and will not do so again. */
 	foreach_ptr(const RaftRecord, record, taken)
 	{
-		Oid			role = raft_role_require(record->value);
-
-		raft_store_role_parts(role, record);
-
-		/* The governing group may have dropped the role already, and will not do so again. */
 		if (!applying->governs && raft_roles_database() != MyDatabaseId)
-			raft_unused_role_mark(role);
+			raft_unused_role_mark(raft_role_require(record->value));
 	}
 }
 
@@ -415,7 +423,8 @@ let_members_connect(const Applying *applying)
 
 	if (!OidIsValid(role) || raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) == ACLCHECK_OK)
 		return;
-	database = raft_describe_database(MyDatabaseId, NULL);
+	database = raft_describe_database_briefly(MyDatabaseId, NULL);
+	raft_record_add(database, RAFT_RECORD_DIFFERENCE, "", "");
 	privilege = raft_record_add(database, RAFT_RECORD_PRIVILEGE, raft_role_key(role, NULL),
 								psprintf("%u 0", (unsigned) ACL_CONNECT));
 	privilege->grantor = database->name;

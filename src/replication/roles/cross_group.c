@@ -10,6 +10,7 @@
  *
  *	1	The session proposes RAFT_ENTRY_PREPARE to each participant, with the records of the
  *		changed objects and a new request id.  All nodes store that in raft.cross_group_changes.
+ *		Records that do not fit into one entry are sent in several.
  *	2	The transaction commits in its own group, under that request id.  This is the decision.
  *	3	The session proposes RAFT_ENTRY_FINISH to each participant, whose nodes now apply the
  *		records.  On the session's server that changes nothing, since the transaction has done it.
@@ -32,12 +33,14 @@
  */
 #include "replication/roles/cross_group.h"
 
+#include "catalog/pg_auth_members.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/order/order_shmem.h"
+#include "replication/roles/describe.h"
 #include "replication/roles/roles.h"
 #include "server/group/database_label.h"
 #include "server/group/node_label.h"
@@ -48,11 +51,13 @@
 #include "storage/lmgr.h"
 #include "util/after_commit.h"
 #include "util/assert.h"
+#include "util/catalog_rows.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 /* The data of RAFT_ENTRY_FINISH. */
@@ -207,10 +212,31 @@ raft_cross_group_report(const RaftCrossGroupChange *change, int elevel)
 }
 
 /*
+ * Returns true if a change of this role could form a cycle of memberships together with a
+ * transaction in doubt that does not mention the role.  For that the role must have members, and be
+ * a direct or indirect member of a role that the transaction changes.  With an MVCC snapshot,
+ * raft_describe_stand_ins() returns all roles of which it is a member.
+ */
+static bool
+may_form_cycle(const RaftCrossGroupChange *prepared, Oid role)
+{
+	bool		found = false;
+
+	if (raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid,
+						  role, NULL) == NIL)
+		return false;
+	PushActiveSnapshot(GetLatestSnapshot());
+	foreach_ptr(const RaftRecord, record,
+				raft_describe_stand_ins(NIL, list_make1_oid(role), GetActiveSnapshot()))
+		found |= raft_cross_group_has_role(prepared, record->name);
+	PopActiveSnapshot();
+	return found;
+}
+
+/*
  * Raises an ERROR if these changes conflict with those of a transaction in doubt.
  *
- * A role to which prepared records merely refer must keep its name.  If they make a role its member,
- * it must not change at all, lest both transactions together form a cycle of memberships.
+ * A role to which prepared records merely refer must keep its name.
  */
 void
 raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes, const List *records)
@@ -227,7 +253,8 @@ raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes, con
 		{
 			const char *name = OidIsValid(role) ? GetUserNameFromId(role, true) : RAFT_NO_ROLE;
 
-			conflicts |= name != NULL && raft_cross_group_has_role(prepared, name);
+			conflicts |= name != NULL &&
+				(raft_cross_group_has_role(prepared, name) || may_form_cycle(prepared, role));
 		}
 		if (conflicts)
 			raft_cross_group_report(prepared, ERROR);
@@ -289,7 +316,8 @@ raft_cross_group_discard(int64 database_id)
 
 /*
  * Unlike a transaction of the group itself, ours may be older than the lifting of the write fence,
- * because it reads the objects only afterwards, and then sends them as a whole.
+ * because it reads the objects only afterwards.  Nor can the old rows of its differences be outdated,
+ * since no applier can change a row that the transaction has updated.
  */
 RaftTerm
 raft_participant_await(Oid database, long timeout_ms)
@@ -351,20 +379,17 @@ raft_participant_lock(Oid database, LOCKMODE mode)
 	}
 }
 
-void
-raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
+/*
+ * Adds a database to the participants of the current transaction, which the group of the database
+ * "deciding" coordinates.  Raises an ERROR if the transaction cannot have one.
+ */
+static void
+add_participant(Oid database, Oid deciding, RaftGroup *coordinator)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	StringInfo	encoded = raft_records_encode(records);
-	StringInfo	entry = makeStringInfo();
-	Oid			deciding = raft_database_is_replicated(MyDatabaseId) ? MyDatabaseId : database;
-	RaftGroup  *coordinator = raft_group_find(deciding);
-	char	   *name = get_database_name(deciding);
-
-	raft_assert(raft_roles_are_locked() && !list_member_oid(participants, database));
 
 	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
-	if (coordinator == NULL || raft_group_role(coordinator) != RAFT_LEADER)
+	if (raft_group_role(coordinator) != RAFT_LEADER)
 		report_unavailable(deciding, "This server does not lead it.");
 	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(database))
 	{
@@ -380,24 +405,63 @@ raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
 		request_id = *DatumGetUUIDP(OidFunctionCall0(F_GEN_RANDOM_UUID));
 	participants = lappend_oid(participants, database);
 	MemoryContextSwitchTo(context);
+}
 
+/*
+ * Proposes the encoded records in as many entries of kind RAFT_ENTRY_PREPARE as they need.  Each
+ * begins with what "entry" has now, followed by the size of all records and the offset of its
+ * piece.
+ */
+static void
+propose_pieces(Oid database, StringInfo entry, const StringInfoData *records)
+{
+	int			head_size = entry->len;
+	int			offset = 0;
+
+	do
+	{
+		int			size;
+
+		entry->len = head_size;
+		pq_sendint32(entry, records->len);
+		pq_sendint32(entry, offset);
+		size = Min(records->len - offset, (int) raft_max_command_bytes() - entry->len);
+		pq_sendbytes(entry, records->data + offset, size);
+		if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
+			report_unavailable(database, "It does not commit entries at present.");
+		if (!raft_cross_group_is_prepared_in(database))
+			report_unavailable(database, "Its leader has changed.");
+		offset += size;
+	} while (offset < records->len);
+}
+
+bool
+raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
+{
+	StringInfo	entry = makeStringInfo();
+	Oid			deciding = raft_database_is_replicated(MyDatabaseId) ? MyDatabaseId : database;
+	RaftGroup  *coordinator = raft_group_find(deciding);
+	char	   *name = get_database_name(deciding);
+
+	raft_assert(raft_roles_are_locked());
+	if (coordinator == NULL)
+		report_unavailable(deciding, "This server does not lead it.");
+	if (!list_member_oid(participants, database))
+		add_participant(database, deciding, coordinator);
 	pq_sendbytes(entry, (const char *) request_id.data, UUID_LEN);
 	pq_sendbytes(entry, (const char *) coordinator->group_id, UUID_LEN);
 	pq_sendint64(entry, term);
 	pq_sendbytes(entry, name, strlen(name) + 1);
 	pq_sendint64(entry, raft_database_label(deciding).id);
 	pq_sendint64(entry, GetCurrentTimestamp());
-	pq_sendbytes(entry, encoded->data, encoded->len);
-	if ((Size) entry->len > raft_max_command_bytes())
-		ereport(ERROR,
-				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("changes for another Raft group exceed \"raft_pg.max_command_size\""),
-				 errhint("Make the change in database \"%s\".", get_database_name(database))));
-	if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
-		report_unavailable(database, "It does not commit entries at present.");
-	if (!raft_cross_group_is_prepared_in(database))
-		report_unavailable(database, "Its leader has changed.");
+	propose_pieces(database, entry, raft_records_encode(records));
 	raft_injection_point("prepared");
+	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(database))
+	{
+		if (memcmp(change->id, request_id.data, UUID_LEN) == 0)
+			return !change->needs_full;
+	}
+	report_unavailable(database, "Its leader has changed.");
 }
 
 /* In a later term, another leader may have discarded the changes before our entry. */

@@ -42,8 +42,11 @@ extern void raft_participant_lock(Oid database, LOCKMODE mode);
  * if and only if the current transaction commits.  The caller must hold raft_roles_lock(), and must
  * have got "term" from raft_participant_await() and called raft_cross_group_check() under that lock,
  * before it made the records.
+ *
+ * Returns false if the group needs a role in full of which the records have only a difference.  The
+ * caller must then call this again, with records that replace the earlier ones.
  */
-extern void raft_cross_group_prepare(Oid database, RaftTerm term, const List *records);
+extern bool raft_cross_group_prepare(Oid database, RaftTerm term, const List *records);
 
 /*
  * Commits what raft_cross_group_prepare() has stored, for a session whose own database has no group, and waits

@@ -34,12 +34,18 @@ enum
 	COLUMN_IS_ABANDONED, COLUMN_OBJECTS, COLUMN_RECORDS, N_COLUMNS
 };
 
-/* Returns the records (RaftRecord) in the values of a row. */
+/*
+ * Returns the records (RaftRecord) in the values of a row, or NIL if it does not have all their
+ * pieces.  Until then, the row names no objects, and its transaction cannot commit.
+ */
 static List *
 records_of(const Datum *values)
 {
-	bytea	   *records = DatumGetByteaP(values[COLUMN_RECORDS]);
+	bytea	   *records;
 
+	if (TextDatumGetCString(values[COLUMN_OBJECTS])[0] == '\0')
+		return NIL;
+	records = DatumGetByteaP(values[COLUMN_RECORDS]);
 	return raft_records_decode(VARDATA(records), VARSIZE(records) - VARHDRSZ);
 }
 
@@ -113,6 +119,7 @@ summarize(RaftCrossGroupChange *change, const Datum *values)
 			change->changed[change->n_changed - 1] = role;
 		change->has_database |= record->kind == RAFT_RECORD_DATABASE;
 		change->has_roles |= record->kind == RAFT_RECORD_ROLE || record->kind == RAFT_RECORD_DROP;
+		change->needs_full |= raft_record_needs_full(record);
 		add_role(change, record->name);
 		if (record->value[0] != '\0')
 			add_role(change, record->value);
@@ -242,8 +249,26 @@ name_objects(const List *records)
 }
 
 /*
- * Stores the rest of a RAFT_ENTRY_PREPARE, as raft_cross_group_prepare() has encoded it, unless its records were
- * made in an earlier term than the entry's, and so may be outdated.
+ * Returns the row with this request id, and stores its columns in "values".  Returns NULL if there
+ * is none.
+ */
+static HeapTuple
+find_row(Relation table, const char *id, Datum *values)
+{
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), SnapshotSelf))
+	{
+		raft_table_deform(&raft_cross_group_table, table, tuple, values, (bool[N_COLUMNS]) {0});
+		if (memcmp(DatumGetPointer(values[COLUMN_ID]), id, UUID_LEN) == 0)
+			return tuple;
+	}
+	return NULL;
+}
+
+/*
+ * Stores the rest of a RAFT_ENTRY_PREPARE, as raft_cross_group_prepare() has encoded it.  A piece
+ * at offset 0 replaces the transaction's records, and any other is appended.  We discard the
+ * transaction's row instead if the records were made in an earlier term than the entry's, and so
+ * may be outdated.
  *
  * Another row may have the same objects.  The proposer has not seen it under raft_roles_lock(), so that
  * row's session had given up before it was stored, and has never proposed its transaction.
@@ -251,19 +276,34 @@ name_objects(const List *records)
 static void
 apply_prepare(Relation table, const char *id, StringInfo in, RaftTerm term)
 {
-	Datum		values[N_COLUMNS] = {[COLUMN_ID] = PointerGetDatum(id)};
-	bool		nulls[N_COLUMNS] = {false};
+	Datum		values[N_COLUMNS];
+	HeapTuple	row = find_row(table, id, values);
+	bytea	   *earlier = row == NULL ? cstring_to_text("") : DatumGetByteaPCopy(values[COLUMN_RECORDS]);
+	StringInfo	records = makeStringInfo();
+	int			size;
+	int			offset;
 
+	if (row != NULL)
+		raft_table_delete(table, &row->t_self);
+	values[COLUMN_ID] = PointerGetDatum(id);
 	values[COLUMN_COORDINATOR] = PointerGetDatum(pq_getmsgbytes(in, UUID_LEN));
 	if ((RaftTerm) pq_getmsgint64(in) != term)
 		return;
 	values[COLUMN_DATABASE] = DirectFunctionCall1(namein, CStringGetDatum(pq_getmsgrawstring(in)));
 	values[COLUMN_DATABASE_ID] = Int64GetDatum(pq_getmsgint64(in));
 	values[COLUMN_PREPARED] = TimestampTzGetDatum(pq_getmsgint64(in));
-	values[COLUMN_RECORDS] =
-		PointerGetDatum(cstring_to_text_with_len(in->data + in->cursor, in->len - in->cursor));
-	values[COLUMN_OBJECTS] = CStringGetTextDatum(name_objects(records_of(values)));
-	raft_table_insert(table, values, nulls);
+	values[COLUMN_IS_ABANDONED] = BoolGetDatum(false);
+	size = (int) pq_getmsgint(in, sizeof(int32));
+	offset = (int) pq_getmsgint(in, sizeof(int32));
+	if (offset != 0 && offset != (int) VARSIZE(earlier) - VARHDRSZ)
+		return;					/* an administrator has discarded the earlier pieces */
+	appendBinaryStringInfo(records, VARDATA(earlier), offset);
+	appendBinaryStringInfo(records, in->data + in->cursor, in->len - in->cursor);
+	values[COLUMN_RECORDS] = PointerGetDatum(cstring_to_text_with_len(records->data, records->len));
+	values[COLUMN_OBJECTS] =
+		CStringGetTextDatum(records->len < size ? "" :
+							name_objects(raft_records_decode(records->data, records->len)));
+	raft_table_insert(table, values, (bool[N_COLUMNS]) {0});
 }
 
 /*
@@ -273,24 +313,20 @@ apply_prepare(Relation table, const char *id, StringInfo in, RaftTerm term)
 static void
 apply_finish(Relation table, const char *id, RaftFinishKind kind)
 {
-	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), SnapshotSelf))
-	{
-		Datum		values[N_COLUMNS];
-		bool		nulls[N_COLUMNS];
+	Datum		values[N_COLUMNS];
+	HeapTuple	row = find_row(table, id, values);
 
-		raft_table_deform(&raft_cross_group_table, table, tuple, values, nulls);
-		if (memcmp(DatumGetPointer(values[COLUMN_ID]), id, UUID_LEN) != 0)
-			continue;
-		if (kind == RAFT_FINISH_ABANDONED)
-		{
-			values[COLUMN_IS_ABANDONED] = BoolGetDatum(true);
-			(void) raft_table_update(table, tuple->t_self, values, nulls);
-			continue;
-		}
-		raft_assert(kind == RAFT_FINISH_COMMITTED || kind == RAFT_FINISH_ABORTED);
-		raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
-		raft_table_delete(table, &tuple->t_self);
+	if (row == NULL)
+		return;
+	if (kind == RAFT_FINISH_ABANDONED)
+	{
+		values[COLUMN_IS_ABANDONED] = BoolGetDatum(true);
+		(void) raft_table_update(table, row->t_self, values, (bool[N_COLUMNS]) {0});
+		return;
 	}
+	raft_assert(kind == RAFT_FINISH_COMMITTED || kind == RAFT_FINISH_ABORTED);
+	raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
+	raft_table_delete(table, &row->t_self);
 }
 
 void

@@ -11,7 +11,9 @@
  */
 #include "replication/roles/describe.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
 #include "catalog/pg_auth_members.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
@@ -24,19 +26,91 @@
 #include "server/group/database_label.h"
 #include "server/tables/role_keys.h"
 #include "util/catalog_rows.h"
+#include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
+
+/*
+ * How many memberships and privileges the stand-ins in one list of records can have, except in a
+ * Raft snapshot.  Only the governing group knows which roles the other nodes have.  So most
+ * stand-ins are sent in vain, and each membership brings another one.
+ */
+#define MAX_STAND_IN_PARTS	64
 
 /* --- catalogs --- */
 
 Acl *
-raft_catalog_acl(Oid catalog, HeapTuple row, AttrNumber column)
+raft_database_acl(HeapTuple row)
 {
-	Datum		value = raft_catalog_value(catalog, row, column);
+	Datum		value = raft_catalog_value(DatabaseRelationId, row, Anum_pg_database_datacl);
 
-	return value == (Datum) 0 ? NULL : DatumGetAclPCopy(value);
+	return value == (Datum) 0 ? acldefault(OBJECT_DATABASE, RAFT_FORM(pg_database, row)->datdba) :
+		DatumGetAclPCopy(value);
+}
+
+Acl *
+raft_parameter_acl(HeapTuple row)
+{
+	Datum		value = row == NULL ? (Datum) 0 :
+		raft_catalog_value(ParameterAclRelationId, row, Anum_pg_parameter_acl_paracl);
+
+	return value == (Datum) 0 ? acldefault(OBJECT_PARAMETER_ACL, BOOTSTRAP_SUPERUSERID) :
+		DatumGetAclPCopy(value);
+}
+
+/*
+ * Returns the rows of a catalog that have two given OIDs in two columns, with which the index must
+ * begin.
+ */
+static List *
+rows_with(Oid catalog, Oid index, AttrNumber first, Oid first_value, AttrNumber second,
+		  Oid second_value, Snapshot snapshot)
+{
+	ScanKeyData keys[2];
+
+	ScanKeyInit(&keys[0], first, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(first_value));
+	ScanKeyInit(&keys[1], second, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(second_value));
+	return raft_catalog_scan(catalog, index, keys, lengthof(keys), snapshot);
+}
+
+List *
+raft_membership_rows(Oid member, Oid role, Snapshot snapshot)
+{
+	if (!OidIsValid(role))
+		return raft_catalog_rows(AuthMemRelationId, AuthMemMemRoleIndexId, Anum_pg_auth_members_member,
+								 member, snapshot);
+	return rows_with(AuthMemRelationId, AuthMemMemRoleIndexId, Anum_pg_auth_members_member, member,
+					 Anum_pg_auth_members_roleid, role, snapshot);
+}
+
+HeapTuple
+raft_settings_row(Oid database, Oid role, Snapshot snapshot)
+{
+	List	   *rows = rows_with(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+								 Anum_pg_db_role_setting_setdatabase, database,
+								 Anum_pg_db_role_setting_setrole, role, snapshot);
+
+	return rows == NIL ? NULL : linitial(rows);
+}
+
+List *
+raft_row_settings(HeapTuple row)
+{
+	Datum		array = row == NULL ? (Datum) 0 :
+		raft_catalog_value(DbRoleSettingRelationId, row, Anum_pg_db_role_setting_setconfig);
+	List	   *settings = NIL;
+	Datum	   *items;
+	int			n = 0;
+
+	if (array != (Datum) 0)
+		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &items, NULL,
+						  &n);
+	for (int i = 0; i < n; i++)
+		settings = lappend(settings, TextDatumGetCString(items[i]));
+	return settings;
 }
 
 /* Returns a text column of a catalog row as a C string, or "" if the column is null. */
@@ -59,6 +133,24 @@ grantor_of(Oid role, Snapshot snapshot)
 	return role == BOOTSTRAP_SUPERUSERID ? RAFT_NO_ROLE : raft_role_key(role, snapshot);
 }
 
+Oid
+raft_grantor_of(const RaftRecord *part)
+{
+	Oid			grantor = part->grantor[0] == '\0' ? BOOTSTRAP_SUPERUSERID :
+		raft_role_by_key(part->grantor, NULL);
+
+	return OidIsValid(grantor) || raft_record_has(part, RAFT_OPTION_REMOVED) ? grantor : BOOTSTRAP_SUPERUSERID;
+}
+
+const char *
+raft_role_key_before(Oid role, CommandId command)
+{
+	const char *key = raft_role_key(role, raft_push_snapshot_at(GetLatestSnapshot(), command));
+
+	PopActiveSnapshot();
+	return key;
+}
+
 /* --- parts that roles and the database have --- */
 
 /*
@@ -72,13 +164,8 @@ add_sorted(RaftRecord *whole, List *parts)
 	whole->parts = list_concat(whole->parts, parts);
 }
 
-/*
- * Returns a record of kind RAFT_RECORD_PRIVILEGE with the privileges and grant options of an ACL
- * item.  "name" is the parameter for a privilege of a role, and the grantee for a privilege on the
- * database.
- */
-static RaftRecord *
-make_privilege(const char *name, const char *grantor, const AclItem *item)
+RaftRecord *
+raft_describe_privilege(const char *name, const char *grantor, const AclItem *item)
 {
 	RaftRecord *part = raft_record_make(RAFT_RECORD_PRIVILEGE, name,
 										psprintf("%u %u", (unsigned) ACLITEM_GET_PRIVS(*item),
@@ -89,24 +176,16 @@ make_privilege(const char *name, const char *grantor, const AclItem *item)
 }
 
 /*
- * Appends to whole->parts a RAFT_RECORD_SETTING for each setting in a row of pg_db_role_setting.
- * "whole" is the record of a role or of the database, and "role" is stored in the "name" field of
- * each new record.  The settings are not sorted, since the order in which they are applied can
- * matter.
+ * Appends to whole->parts a RAFT_RECORD_SETTING for each setting in a row of pg_db_role_setting,
+ * which may be NULL.  "whole" is the record of a role or of the database, and "role" is stored in
+ * the "name" field of each new record.  The settings are not sorted, since the order in which they
+ * are applied can matter.
  */
 static void
 add_settings(RaftRecord *whole, HeapTuple row, const char *role)
 {
-	Datum		array = raft_catalog_value(DbRoleSettingRelationId, row,
-										   Anum_pg_db_role_setting_setconfig);
-	Datum	   *items;
-	int			n = 0;
-
-	if (array != (Datum) 0)
-		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &items, NULL,
-						  &n);
-	for (int i = 0; i < n; i++)
-		raft_record_add(whole, RAFT_RECORD_SETTING, role, TextDatumGetCString(items[i]));
+	foreach_ptr(char, setting, raft_row_settings(row))
+		raft_record_add(whole, RAFT_RECORD_SETTING, role, setting);
 }
 
 /*
@@ -152,35 +231,52 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 /* --- roles --- */
 
 /*
- * Adds to "whole", the record of role "member", a RAFT_RECORD_MEMBERSHIP for each row of
- * pg_auth_members that makes it a member of another role.
- *
  * In PostgreSQL 15, DropRole() misses a membership that a concurrent transaction grants, and the
  * row stays behind.  We leave such a row out: it grants nothing, and other nodes cannot store it.
  */
-static void
-add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
+List *
+raft_describe_memberships(Oid member, Oid role, Snapshot snapshot)
 {
+	HeapTuple	row = raft_catalog_object(AuthIdRelationId, member, snapshot);
 	List	   *parts = NIL;
 
-	foreach_tuple(tuple, raft_catalog_rows(AuthMemRelationId, AuthMemMemRoleIndexId,
-										   Anum_pg_auth_members_member, member->oid, snapshot))
+	if (row == NULL)
+		return NIL;
+	foreach_tuple(tuple, raft_membership_rows(member, role, snapshot))
 	{
 		Form_pg_auth_members form = RAFT_FORM(pg_auth_members, tuple);
-		const char *role = raft_role_key(form->roleid, snapshot);
+		const char *key = raft_role_key(form->roleid, snapshot);
 		RaftRecord *part;
 
-		if (strcmp(role, RAFT_NO_ROLE) == 0)
+		if (strcmp(key, RAFT_NO_ROLE) == 0)
 			continue;
-		part = raft_record_make(RAFT_RECORD_MEMBERSHIP, role, "");
+		part = raft_record_make(RAFT_RECORD_MEMBERSHIP, key, "");
 		part->grantor = grantor_of(form->grantor, snapshot);
 		raft_record_set(part, RAFT_OPTION_ADMIN, form->admin_option);
-		raft_record_set(part, RAFT_OPTION_INHERITED, raft_membership_inherits(form, member));
+		raft_record_set(part, RAFT_OPTION_INHERITED, raft_membership_inherits(form, RAFT_FORM(pg_authid, row)));
 		raft_record_set(part, RAFT_OPTION_SET, raft_membership_sets(form));
 		raft_record_set(part, RAFT_OPTION_ANY_GRANTOR, !RAFT_HAS_GRANT_OPTIONS);
 		parts = lappend(parts, part);
 	}
-	add_sorted(whole, parts);
+	raft_records_sort(parts);
+	return parts;
+}
+
+/* Returns true if a role has more than "limit" memberships, without reading all of them. */
+static bool
+has_more_memberships(Oid member, int limit)
+{
+	Relation	catalog = table_open(AuthMemRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+
+	ScanKeyInit(&key, Anum_pg_auth_members_member, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(member));
+	scan = systable_beginscan(catalog, AuthMemMemRoleIndexId, true, NULL, 1, &key);
+	while (limit >= 0 && systable_getnext(scan) != NULL)
+		limit--;
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return limit < 0;
 }
 
 /*
@@ -198,46 +294,32 @@ add_parameters(RaftRecord *whole, Oid role, Snapshot snapshot)
 	foreach_tuple(row, raft_catalog_all(ParameterAclRelationId, snapshot))
 	{
 		char	   *name = text_of(ParameterAclRelationId, row, Anum_pg_parameter_acl_parname);
-		Acl		   *acl = raft_catalog_acl(ParameterAclRelationId, row,
-										   Anum_pg_parameter_acl_paracl);
+		Acl		   *acl = raft_parameter_acl(row);
 
-		for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
+		for (int i = 0; i < ACL_NUM(acl); i++)
 		{
 			const AclItem *item = &ACL_DAT(acl)[i];
 
 			if (item->ai_grantee == role)
 				parts = lappend(parts,
-								make_privilege(name, grantor_of(item->ai_grantor, snapshot), item));
+								raft_describe_privilege(name, grantor_of(item->ai_grantor, snapshot), item));
 		}
+		pfree(acl);				/* a Raft snapshot gets here for each role */
 	}
 	add_sorted(whole, parts);
 }
 
-/*
- * Adds to the record of a role its settings for all databases (ALTER ROLE ...  SET).  InvalidOid
- * stands for ALTER ROLE ALL.
- */
+/* Adds a role's memberships and its privileges on parameters to its record. */
 static void
-add_role_settings(RaftRecord *whole, Oid role, Snapshot snapshot)
+add_grants(RaftRecord *whole, Oid role, Snapshot snapshot)
 {
-	ScanKeyData keys[2];
-	List	   *rows;
-
-	ScanKeyInit(&keys[0], Anum_pg_db_role_setting_setdatabase, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(InvalidOid));
-	ScanKeyInit(&keys[1], Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(role));
-	rows = raft_catalog_scan(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId, keys,
-							 lengthof(keys), snapshot);
-	if (rows != NIL)
-		add_settings(whole, linitial(rows), RAFT_NO_ROLE);
+	whole->parts = list_concat(whole->parts, raft_describe_memberships(role, InvalidOid, snapshot));
+	add_parameters(whole, role, snapshot);
 }
 
 /*
- * Returns a record of kind RAFT_RECORD_STAND_IN for the role with this row of pg_authid.  A node
- * that lacks the role creates it from this record.  The record contains the role's memberships, its
- * privileges on parameters, and all its attributes other than LOGIN; it has no password or
- * settings.
+ * Returns a record of kind RAFT_RECORD_STAND_IN for the role with this row of pg_authid.  It has
+ * all the role's attributes other than LOGIN, and no parts.
  */
 static RaftRecord *
 describe_stand_in(HeapTuple row, Snapshot snapshot)
@@ -252,8 +334,6 @@ describe_stand_in(HeapTuple row, Snapshot snapshot)
 	raft_record_set(record, RAFT_OPTION_CREATEDB, form->rolcreatedb);
 	raft_record_set(record, RAFT_OPTION_REPLICATION, form->rolreplication);
 	raft_record_set(record, RAFT_OPTION_BYPASSRLS, form->rolbypassrls);
-	add_memberships(record, form, snapshot);
-	add_parameters(record, form->oid, snapshot);
 	return record;
 }
 
@@ -280,26 +360,30 @@ add_login(RaftRecord *whole, HeapTuple row)
 }
 
 RaftRecord *
-raft_describe_role(Oid role, Snapshot snapshot)
+raft_describe_role_briefly(Oid role, Snapshot snapshot)
 {
 	HeapTuple	row = raft_catalog_object(AuthIdRelationId, role, snapshot);
 	RaftRecord *record;
 
-	if (!OidIsValid(role))
-	{
-		record = raft_record_make(RAFT_RECORD_ROLE, RAFT_NO_ROLE, "");
-		add_parameters(record, ACL_ID_PUBLIC, snapshot);
-		add_role_settings(record, InvalidOid, snapshot);
-		return record;
-	}
 	if (row == NULL)
-		return NULL;
+		return OidIsValid(role) ? NULL : raft_record_make(RAFT_RECORD_ROLE, RAFT_NO_ROLE, "");
 	record = describe_stand_in(row, snapshot);
 	record->kind = RAFT_RECORD_ROLE;
 	add_login(record, row);
-	add_role_settings(record, role, snapshot);
 	add_comment(record, AuthIdRelationId, role, snapshot);
 	add_labels(record, AuthIdRelationId, role, snapshot);
+	return record;
+}
+
+RaftRecord *
+raft_describe_role(Oid role, Snapshot snapshot)
+{
+	RaftRecord *record = raft_describe_role_briefly(role, snapshot);
+
+	if (record == NULL)
+		return NULL;
+	add_grants(record, role, snapshot);
+	add_settings(record, raft_settings_row(InvalidOid, role, snapshot), RAFT_NO_ROLE);
 	return record;
 }
 
@@ -329,31 +413,37 @@ add_database_settings(RaftRecord *whole, Oid database, Snapshot snapshot)
 }
 
 RaftRecord *
-raft_describe_database(Oid database, Snapshot snapshot)
+raft_describe_database_briefly(Oid database, Snapshot snapshot)
 {
 	HeapTuple	row = raft_catalog_object(DatabaseRelationId, database, snapshot);
 	Form_pg_database form = RAFT_FORM(pg_database, row);
 	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, raft_role_key(form->datdba, snapshot),
 										  "");
-	Acl		   *acl = raft_catalog_acl(DatabaseRelationId, row, Anum_pg_database_datacl);
 
 	raft_record_add(record, RAFT_RECORD_LIMIT, "", psprintf("%d", form->datconnlimit));
-	raft_record_set(record, RAFT_OPTION_NO_ACL, acl == NULL);
+	raft_record_set(record, RAFT_OPTION_NO_ACL, heap_attisnull(row, Anum_pg_database_datacl, NULL));
 	raft_record_set(record, RAFT_OPTION_TEMPLATE, form->datistemplate);
 	raft_record_set(record, RAFT_OPTION_CLOSED, !form->datallowconn);
-	if (acl == NULL)
-		acl = acldefault(OBJECT_DATABASE, form->datdba);
+	add_comment(record, DatabaseRelationId, database, snapshot);
+	add_labels(record, DatabaseRelationId, database, snapshot);
+	return record;
+}
+
+RaftRecord *
+raft_describe_database(Oid database, Snapshot snapshot)
+{
+	RaftRecord *record = raft_describe_database_briefly(database, snapshot);
+	Acl		   *acl = raft_database_acl(raft_catalog_object(DatabaseRelationId, database, snapshot));
+
 	for (int i = 0; i < ACL_NUM(acl); i++)
 	{
 		const AclItem *item = &ACL_DAT(acl)[i];
 
 		record->parts = lappend(record->parts,
-								make_privilege(raft_role_key(item->ai_grantee, snapshot),
-											   raft_role_key(item->ai_grantor, snapshot), item));
+								raft_describe_privilege(raft_role_key(item->ai_grantee, snapshot),
+														raft_role_key(item->ai_grantor, snapshot), item));
 	}
 	add_database_settings(record, database, snapshot);
-	add_comment(record, DatabaseRelationId, database, snapshot);
-	add_labels(record, DatabaseRelationId, database, snapshot);
 	return record;
 }
 
@@ -362,7 +452,8 @@ raft_describe_database(Oid database, Snapshot snapshot)
 /*
  * Appends to the list the OIDs of the roles to which the record of a role or of the database
  * refers: as the owner of the database, as a grantor, as a granted role, or as a role with
- * privileges or settings in the database.  The list can get duplicates and InvalidOid.
+ * privileges or settings in the database.  Removed parts do not count.  The list can get duplicates
+ * and InvalidOid.
  */
 static List *
 add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
@@ -373,6 +464,8 @@ add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 		roles = lappend_oid(roles, raft_role_by_key(record->name, snapshot));
 	foreach_ptr(const RaftRecord, part, record->parts)
 	{
+		if (raft_record_has(part, RAFT_OPTION_REMOVED))
+			continue;
 		if (part->grantor[0] != '\0')
 			roles = lappend_oid(roles, raft_role_by_key(part->grantor, snapshot));
 		if (part->kind == RAFT_RECORD_MEMBERSHIP ||
@@ -389,6 +482,7 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 	HTAB	   *described = raft_hash_create("raft_pg roles", 16, sizeof(Oid), sizeof(Oid),
 											 CurrentMemoryContext);
 	List	   *wanted = list_copy(roles);
+	int			room = snapshot != NULL ? INT_MAX : MAX_STAND_IN_PARTS;
 
 	foreach_ptr(const RaftRecord, record, records)
 	{
@@ -401,11 +495,18 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 		Oid			role = list_nth_oid(wanted, i);
 		HeapTuple	row = !raft_hash_add(described, &role) ? NULL :
 			raft_catalog_object(AuthIdRelationId, role, snapshot);
+		RaftRecord *record;
 
 		if (row == NULL)
 			continue;
-		records = lappend(records, describe_stand_in(row, snapshot));
-		wanted = add_references(wanted, llast(records), snapshot);
+		record = describe_stand_in(row, snapshot);
+		if (snapshot != NULL || (room > 0 && !has_more_memberships(role, room)))
+			add_grants(record, role, snapshot);
+		if (list_length(record->parts) > room)
+			record->parts = NIL;
+		room -= list_length(record->parts);
+		records = lappend(records, record);
+		wanted = add_references(wanted, record, snapshot);
 	}
 	hash_destroy(described);
 	return records;

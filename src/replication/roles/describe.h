@@ -34,14 +34,63 @@ extern RaftRecord *raft_describe_role(Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_database(Oid database, Snapshot snapshot);
 
 /*
+ * These return the same records without memberships, privileges and settings, of which there can be
+ * any number.
+ */
+extern RaftRecord *raft_describe_role_briefly(Oid role, Snapshot snapshot);
+extern RaftRecord *raft_describe_database_briefly(Oid database, Snapshot snapshot);
+
+/*
+ * Returns the rows of pg_auth_members that make "member" a member of "role", or of any role for
+ * InvalidOid.
+ */
+extern List *raft_membership_rows(Oid member, Oid role, Snapshot snapshot);
+
+/* Returns a sorted list with a RAFT_RECORD_MEMBERSHIP for each of these rows. */
+extern List *raft_describe_memberships(Oid member, Oid role, Snapshot snapshot);
+
+/*
+ * Returns a record of kind RAFT_RECORD_PRIVILEGE with the privileges and grant options of an ACL
+ * item.  "name" is the parameter for a privilege of a role, and the grantee for a privilege on the
+ * database.
+ */
+extern RaftRecord *raft_describe_privilege(const char *name, const char *grantor, const AclItem *item);
+
+/*
  * Appends to "records" a record of kind RAFT_RECORD_STAND_IN for each role whose OID is in "roles",
  * and for each role to which any of the records refers (as owner, grantor, grantee or granted role,
  * or by a setting), recursively.  From such a record, a node that lacks the role creates it without
- * LOGIN.  Roles that "records" describes in full are skipped.  Returns the extended list.
+ * LOGIN.  Roles that have a RAFT_RECORD_ROLE in "records" are skipped.  Returns the extended list.
+ *
+ * Without a snapshot, as for a log entry, the stand-ins get only a limited number of memberships and
+ * privileges in all.  A role that has too many gets none.
  */
 extern List *raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot);
 
-/* Returns a copy of an aclitem[] column of a catalog row, or NULL if the column is null. */
-extern Acl *raft_catalog_acl(Oid catalog, HeapTuple row, AttrNumber column);
+/*
+ * Returns the key that a role had before this command of the current transaction, or "" if it did
+ * not exist.
+ */
+extern const char *raft_role_key_before(Oid role, CommandId command);
+
+/*
+ * Returns the OID of the grantor of a membership or privilege.  That is the bootstrap superuser if
+ * the record names no grantor.  If the grantor does not exist here, it is the bootstrap superuser
+ * too, but InvalidOid for a removed privilege, which then matches no item.
+ */
+extern Oid	raft_grantor_of(const RaftRecord *part);
+
+/*
+ * These return a copy of the ACL in a row of pg_database or pg_parameter_acl, or the default ACL if
+ * that is null.  For a parameter, the row may be NULL.
+ */
+extern Acl *raft_database_acl(HeapTuple row);
+extern Acl *raft_parameter_acl(HeapTuple row);
+
+/* Returns the row of pg_db_role_setting for a database and a role, or NULL if there is none. */
+extern HeapTuple raft_settings_row(Oid database, Oid role, Snapshot snapshot);
+
+/* Returns the "setting=value" strings in a row of pg_db_role_setting, or NIL if the row is NULL. */
+extern List *raft_row_settings(HeapTuple row);
 
 #endif							/* RAFT_ROLES_DESCRIBE_H */

@@ -17,10 +17,12 @@
 #include "access/twophase.h"
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
+#include "replication/roles/differences.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "server/group/group.h"
@@ -143,11 +145,11 @@ lock_for_renaming(void)
 }
 
 /*
- * Serializes the commits of this server's transactions that have changed roles.  A role is sent
- * as a whole, so if two transactions described it at the same time, the later entry would undo the
- * change of the earlier one.  The lock always conflicts with other calls of this function.  If
- * "renames" is true, because the transaction renames or drops a role, it also conflicts with
- * raft_role_names_lock().
+ * Serializes the commits of this server's transactions that have changed roles.  A role's record
+ * has its current state, so if two transactions described it at the same time, the later entry
+ * could undo the change of the earlier one.  The lock always conflicts with other calls of this
+ * function.  If "renames" is true, because the transaction renames or drops a role, it also
+ * conflicts with raft_role_names_lock().
  */
 void
 raft_roles_lock(bool renames)
@@ -182,20 +184,33 @@ raft_roles_lock_has_waiters(void)
 	return false;
 }
 
+bool
+raft_record_needs_full(const RaftRecord *record)
+{
+	return record->kind == RAFT_RECORD_ROLE && raft_record_is_difference(record) && record->name[0] != '\0' &&
+		!IsReservedName(record->name) && !raft_role_is_listed(record->name, NULL);
+}
+
 /*
  * Returns the RAFT_RECORD_DROP and RAFT_RECORD_RENAME records in *changes, followed by a
- * RAFT_RECORD_ROLE with the current state of each new or changed role.  The password of a role in
+ * RAFT_RECORD_ROLE for each new or changed role.  The password of a role in
  * changes->passwords is marked with RAFT_OPTION_CHANGED.
+ *
+ * A role that has been this server's own is sent in full.  We can tell that only in the governing
+ * group's database; in any other, raft_cross_group_prepare() finds it out.
  */
 static List *
 describe_changed_roles(const RaftRoleChanges *changes)
 {
 	List	   *records = list_copy(changes->records);
+	bool		has_list = governs();
 
 	foreach_oid(role, changes->roles)
 	{
-		RaftRecord *record = raft_describe_role(role, NULL);
+		RaftRecord *record = raft_difference_describe(changes->differences, AuthIdRelationId, role);
 
+		if (has_list && raft_record_needs_full(record))
+			record = raft_describe_role(role, NULL);
 		if (list_member_oid(changes->passwords, role))
 			raft_record_set(linitial(raft_record_parts(record, RAFT_RECORD_PASSWORD)),
 							RAFT_OPTION_CHANGED, true);
@@ -236,7 +251,8 @@ raft_roles_export_changes(const RaftRoleChanges *changes, Oid database)
 	if (database == MyDatabaseId)
 		records = update_list(records);
 	if (list_member_oid(changes->databases, database))
-		records = lappend(records, raft_describe_database(database, NULL));
+		records = lappend(records,
+						  raft_difference_describe(changes->differences, DatabaseRelationId, database));
 	return raft_other_logs_describe(raft_describe_stand_ins(records, changes->roles, NULL), database);
 }
 

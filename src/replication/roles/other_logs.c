@@ -138,7 +138,8 @@ raft_role_find_or_reserve(const char *key)
 bool
 raft_role_is_marked(Oid role)
 {
-	return strcmp(raft_record_value(raft_describe_role(role, NULL), RAFT_RECORD_COMMENT, ""), MARK) == 0;
+	return strcmp(raft_record_value(raft_describe_role_briefly(role, NULL), RAFT_RECORD_COMMENT, ""),
+				  MARK) == 0;
 }
 
 void
@@ -200,7 +201,7 @@ raft_unused_roles_drop(void)
 			continue;
 
 		/* Keep a role that a statement has put into use again, or that a prepared change needs. */
-		role = raft_describe_role(form->objoid, NULL);
+		role = raft_describe_role_briefly(form->objoid, NULL);
 		if (role == NULL || raft_record_has(role, RAFT_OPTION_LOGIN) ||
 			raft_role_is_listed(role->name, NULL) || raft_cross_group_need_role(role->value))
 			continue;

@@ -37,6 +37,12 @@ raft_record_has(const RaftRecord *record, RaftRecordOption option)
 	return strchr(record->options, option) != NULL;
 }
 
+bool
+raft_record_is_difference(const RaftRecord *record)
+{
+	return raft_record_parts(record, RAFT_RECORD_DIFFERENCE) != NIL;
+}
+
 List *
 raft_record_parts(const RaftRecord *whole, RaftRecordKind kind)
 {
@@ -155,6 +161,7 @@ is_part(RaftRecordKind kind)
 		case RAFT_RECORD_DATABASE:
 		case RAFT_RECORD_LOG_INDEX:
 			return false;
+		case RAFT_RECORD_DIFFERENCE:
 		case RAFT_RECORD_PASSWORD:
 		case RAFT_RECORD_VALID_UNTIL:
 		case RAFT_RECORD_LIMIT:

@@ -6,7 +6,8 @@
  * A record describes a role, the database, or one of their "parts", such as a password, a
  * membership or a setting.  It is encoded as its kind (1 byte) and four zero-terminated strings:
  * name, grantor, options and value.  The parts of a role or of the database are encoded as the
- * records that follow it.
+ * records that follow it.  A record "in full" has all of them.  A "difference" has only those
+ * memberships, privileges and settings that a transaction has changed (differences.c).
  *
  * The record of a role or stand-in has the role's key (role_keys.c) as its "value".  Parts, and the
  * database's record, refer to roles by that key.  Records never name the database, which can have
@@ -29,12 +30,13 @@
  */
 typedef enum RaftRecordKind
 {
-	RAFT_RECORD_ROLE = 'R',		/* the full description of a role; "name" is its name (or
+	RAFT_RECORD_ROLE = 'R',		/* the description of a role of the group; "name" is its name (or
 								 * RAFT_NO_ROLE), and "options" has its attributes */
 	RAFT_RECORD_STAND_IN = 'N', /* a role that replicated objects refer to; it is created without
 								 * LOGIN if the receiver lacks it, and otherwise left alone */
 	RAFT_RECORD_RENAME = 'M',	/* a renamed role; "name" is its old name, "value" the new one */
-	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name */
+	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name, and "value" its key in a
+								 * transaction that spans groups, or else empty */
 	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's key, and
 								 * "options" may have RAFT_OPTION_NO_ACL, RAFT_OPTION_TEMPLATE and
 								 * RAFT_OPTION_CLOSED */
@@ -45,6 +47,7 @@ typedef enum RaftRecordKind
 	 * Each of the remaining kinds describes one property of a role or of the database, and is
 	 * stored in the list "parts" of the record for that role or database.
 	 */
+	RAFT_RECORD_DIFFERENCE = 'd',	/* has no contents, but says that the record is a difference */
 	RAFT_RECORD_PASSWORD = 'p', /* a role's password; "value" is rolpassword, or "" for none, and
 								 * "options" is RAFT_OPTION_CHANGED or empty */
 	RAFT_RECORD_VALID_UNTIL = 'v',	/* a role's VALID UNTIL; "value" is the TimestampTz as a
@@ -90,6 +93,8 @@ typedef enum RaftRecordOption
 									 * grantor need not have the ADMIN option, so later versions
 									 * ignore its grantor */
 
+	RAFT_OPTION_REMOVED = '-',	/* in a difference: the receiver removes this privilege or setting,
+								 * or all memberships in this role; later parts may add them again */
 	RAFT_OPTION_CHANGED = 'c',	/* on a password: the sending transaction has changed it, so the
 								 * receiver takes it even for the role as which members connect */
 	RAFT_OPTION_TEMPLATE = 't', /* on the database: datistemplate */
@@ -137,6 +142,9 @@ extern void raft_record_set(RaftRecord *record, RaftRecordOption option, bool is
 
 /* Returns true if the record has this option. */
 extern bool raft_record_has(const RaftRecord *record, RaftRecordOption option);
+
+/* Returns true if the record of a role or of the database is a difference. */
+extern bool raft_record_is_difference(const RaftRecord *record);
 
 /*
  * Returns a new list of the records in whole->parts that have the given kind, for example all

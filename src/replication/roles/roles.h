@@ -60,14 +60,20 @@ extern bool raft_roles_lock_has_waiters(void);
 
 /*
  * Returns the records that tell the nodes of a database's group about these changes, or NIL if there
- * is nothing to send.  The group gets the current state of its database, if that has changed.  If it
- * governs the roles, it also gets drops and renames, and the current state of the changed roles.
+ * is nothing to send.  The group gets a record of its database, if that has changed.  If it
+ * governs the roles, it also gets drops and renames, and a record of each changed role.
  * Each other role that has changed or is referred to gets a RAFT_RECORD_STAND_IN.
  *
  * For changed roles that the current database governs, also updates raft.roles (sending all roles
  * if it was empty), and calls raft_roles_database_confirm(), which can raise an error.
  */
 extern List *raft_roles_export_changes(const RaftRoleChanges *changes, Oid database);
+
+/*
+ * Returns true if the record is a difference of a role that raft.roles does not list, so that other
+ * nodes may not have the rest of it.  Call this in the database of the governing group.
+ */
+extern bool raft_record_needs_full(const RaftRecord *record);
 
 /*
  * Returns a record of kind RAFT_RECORD_STAND_IN for each of the given roles (OIDs) that is not

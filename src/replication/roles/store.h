@@ -17,13 +17,13 @@
 extern void raft_store_role(Oid role, const RaftRecord *record);
 
 /*
- * Replaces a role's memberships, privileges on parameters, settings, comment and security labels
- * by those in the record.  Pass InvalidOid for the record named RAFT_NO_ROLE, which has PUBLIC's
- * privileges on parameters and the settings of ALTER ROLE ALL.  The bootstrap superuser's
- * privileges on parameters are not changed.  Memberships in roles that do not exist here are
- * ignored.
+ * Gives each role the memberships, privileges on parameters, settings, comment and security labels
+ * in its record.  If that is a difference, the role keeps the memberships, privileges and settings
+ * that it does not name.  The record named RAFT_NO_ROLE has PUBLIC's privileges on parameters and
+ * the settings of ALTER ROLE ALL.  The bootstrap superuser's privileges on parameters are not
+ * changed.  Memberships in roles that do not exist here are ignored.
  */
-extern void raft_store_role_parts(Oid role, const RaftRecord *record);
+extern void raft_store_role_parts(const List *records);
 
 /* Renames a role, which keeps its key.  The new name must be free. */
 extern void raft_store_role_name(Oid role, const char *name);
@@ -43,8 +43,8 @@ extern bool raft_store_drop_role(Oid role);
 
 /*
  * Gives the current database the owner, connection limit, privileges, settings, comment and
- * security labels in a record of kind RAFT_RECORD_DATABASE.  The owner must exist here; privileges
- * and settings of other roles that do not exist are ignored.
+ * security labels in a record of kind RAFT_RECORD_DATABASE, which may be a difference.  The owner
+ * must exist here; privileges and settings of other roles that do not exist are ignored.
  */
 extern void raft_store_database(const RaftRecord *record);
 

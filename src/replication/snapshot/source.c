@@ -206,7 +206,7 @@ has_same_password(void)
 	if (!OidIsValid(role) || strcmp(user, name) != 0)
 		return false;
 	return password == NULL ||
-		plain_crypt_verify(name, raft_record_value(raft_describe_role(role, NULL),
+		plain_crypt_verify(name, raft_record_value(raft_describe_role_briefly(role, NULL),
 												   RAFT_RECORD_PASSWORD, ""),
 						   password, &detail) == STATUS_OK;
 }

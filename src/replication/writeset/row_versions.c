@@ -269,20 +269,22 @@ typedef struct Search
 	RaftVersionCounts *counts;	/* the argument of raft_versions_visit() */
 	RaftVersionVisitor visit;	/* callback of raft_versions_visit(), or NULL */
 	void	   *arg;			/* passed to "visit" */
+	bool		only_recent;	/* "missing" leaves out the writes before "since" */
 } Search;
 
 /*
  * Handles a tuple that the transaction has created (is_written), deleted, or both.  If
  * search->visit is set, passes the tuple to that callback, unless the tuple was both created and
  * deleted.  If it is not set, records the TID for the write set.  Either way, a change counts only
- * if it was made in command search->since or later.
+ * if it was made in command search->since or later.  Updates search->missing.
  */
 static void
-report(const Search *search, HeapTuple row, bool is_written, bool is_deleted)
+report(Search *search, HeapTuple row, bool is_written, bool is_deleted)
 {
 	bool		is_new = is_written && HeapTupleHeaderGetCmin(row->t_data) >= search->since;
 	bool		is_old = is_deleted && HeapTupleHeaderGetCmax(row->t_data) >= search->since;
 
+	search->missing -= search->only_recent ? is_new + is_old : is_written + is_deleted;
 	if (search->visit != NULL)
 	{
 		search->counts->all += is_written + is_deleted;
@@ -308,7 +310,6 @@ search_page(Search *search, BlockNumber block)
 		bool		is_written = raft_is_current_xid(HeapTupleHeaderGetXmin(row->t_data));
 		bool		is_deleted = raft_is_deleted_by_us(row->t_data);
 
-		search->missing -= is_written + is_deleted;
 		report(search, row, is_written, is_deleted);
 	}
 	list_free_deep(rows);
@@ -371,8 +372,15 @@ raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts
 					RaftVersionVisitor visit, void *arg)
 {
 	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,
-	since, counts, visit, arg};
+	since, counts, visit, arg, false};
 
 	search_relation(&search, false);
 	raft_assert(search.missing >= 0);
+}
+
+void
+raft_versions_visit_recent(Relation catalog, CommandId since, int64 n_recent, RaftVersionVisitor visit,
+						   void *arg)
+{
+	search_relation(&(Search) {catalog, n_recent, since, &(RaftVersionCounts) {0}, visit, arg, true}, false);
 }

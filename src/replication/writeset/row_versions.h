@@ -54,6 +54,13 @@ typedef void (*RaftVersionVisitor) (HeapTuple row, bool is_new, void *arg);
 extern void raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts,
 								RaftVersionVisitor visit, void *arg);
 
+/*
+ * Does the same, but stops when it has seen n_recent creations and deletions from command "since"
+ * on.  So it need not read the pages that only earlier commands have written.
+ */
+extern void raft_versions_visit_recent(Relation catalog, CommandId since, int64 n_recent,
+									   RaftVersionVisitor visit, void *arg);
+
 /* Forgets where the transaction's WAL records are.  Call this at the end of each transaction. */
 extern void raft_versions_forget(void);
 

@@ -96,6 +96,15 @@ raft_settings_row(Oid database, Oid role, Snapshot snapshot)
 	return rows == NIL ? NULL : linitial(rows);
 }
 
+bool
+raft_role_has_settings(Oid role)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(role));
+	return raft_catalog_scan(DbRoleSettingRelationId, InvalidOid, &key, 1, NULL) != NIL;
+}
+
 List *
 raft_row_settings(HeapTuple row)
 {

@@ -90,6 +90,9 @@ extern Acl *raft_parameter_acl(HeapTuple row);
 /* Returns the row of pg_db_role_setting for a database and a role, or NULL if there is none. */
 extern HeapTuple raft_settings_row(Oid database, Oid role, Snapshot snapshot);
 
+/* Returns true if a role has settings, for all databases or in any one. */
+extern bool raft_role_has_settings(Oid role);
+
 /* Returns the "setting=value" strings in a row of pg_db_role_setting, or NIL if the row is NULL. */
 extern List *raft_row_settings(HeapTuple row);
 

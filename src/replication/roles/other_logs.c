@@ -22,7 +22,6 @@
 #include "access/xact.h"
 #include "catalog/pg_auth_members.h"
 #include "catalog/pg_authid.h"
-#include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_shdescription.h"
@@ -160,18 +159,13 @@ try_lock(Oid role, uint16 sub_id)
 static bool
 is_used(Oid role)
 {
-	ScanKeyData key;
-
 	foreach_tuple(row, raft_catalog_role_dependents(role))
 	{
 		if (RAFT_FORM(pg_shdepend, row)->classid != ParameterAclRelationId)
 			return true;
 	}
-	ScanKeyInit(&key, Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(role));
 	return raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid,
-							 role, NULL) != NIL ||
-		raft_catalog_scan(DbRoleSettingRelationId, InvalidOid, &key, 1, NULL) != NIL;
+							 role, NULL) != NIL || raft_role_has_settings(role);
 }
 
 bool

@@ -245,6 +245,18 @@ is( ask($follower, 'postgres', q{SELECT count(*) FROM pg_auth_members WHERE memb
 	1,
 	'a follower writes only the membership that is new');
 
+$cluster->locally($leader, 'CREATE ROLE lone');
+execute('app', 'GRANT lone TO u3');
+$cluster->locally($leader, 'ALTER ROLE lone RENAME TO alone');
+execute('app', 'REVOKE alone FROM u3');
+catch_up($follower, 'postgres');
+is( ask($follower, 'postgres',
+		q{SELECT count(*) FROM pg_auth_members WHERE roleid = to_regrole('lone')}),
+	0,
+	'a membership in a local role is revoked on a follower after a local rename');
+$cluster->locally($_, 'DROP ROLE IF EXISTS lone, alone')
+  foreach grep { catch_up($_, 'postgres') } $cluster->names;
+
 $cluster->locally($leader, 'CREATE ROLE own IN ROLE u1; ALTER ROLE own SET jit = off');
 execute('app', 'GRANT u2 TO own');
 all_show(qr/^own \{jit=off\}.*^u1 own\n.*^u2 own\n/ms,

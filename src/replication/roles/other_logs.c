@@ -39,7 +39,6 @@
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/inval.h"
 
 /* The comment of a marked role.  The group's record of a role with that name replaces it. */

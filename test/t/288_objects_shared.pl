@@ -222,10 +222,8 @@ foreach my $database (@databases)
 	is(join('; ', @large),
 		'',
 		"in $database, an entry has no memberships, privileges or settings that stay as they are");
-	all_show(
-		qr/^app .*u100=c.*u7=T.*my.s100=1,my.s8=2/ms,
-		"all servers have the changes from $database, with privileges and settings in the same order"
-	);
+	all_show(qr/^app .*u100=c.*u7=T.*my.s100=1,my.s8=2/ms,
+		'all servers have the changed privileges and settings, in the same order');
 }
 
 my $watcher = $cluster->client($leader);    # has no pending statistics

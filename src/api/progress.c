@@ -14,7 +14,17 @@
 #include "util/pg_private.h"
 
 RAFT_SQL_FUNCTION(raft_sql_snapshots);
+RAFT_SQL_FUNCTION(raft_sql_snapshot_blocks);
 RAFT_SQL_FUNCTION(raft_sql_database_of);
+
+/* raft.snapshot_blocks(database) returns raft_snapshot_blocks(), or 0 if no node runs there. */
+Datum
+raft_sql_snapshot_blocks(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group = raft_group_find(PG_GETARG_OID(0));
+
+	PG_RETURN_INT64(group != NULL ? (int64) raft_snapshot_blocks(group) : 0);
+}
 
 /* raft.database_of(pid) returns the OID of the database to which a process is connected, or 0. */
 Datum

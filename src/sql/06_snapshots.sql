@@ -36,6 +36,11 @@ COMMENT ON FUNCTION raft.log_base(uuid, bigint)
     IS 'an entry after which the log of another member can begin, and the configuration active '
        'there; 0 means the last entry that was dropped from the log of this node';
 
+CREATE FUNCTION raft.snapshot_blocks(database oid) RETURNS bigint
+    AS 'MODULE_PATHNAME', 'raft_sql_snapshot_blocks' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.snapshot_blocks(oid)
+    IS 'blocks accessed by the latest snapshot that a database of this server has received';
+
 CREATE FUNCTION raft.snapshot_roles() RETURNS bytea
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_roles' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.snapshot_roles()

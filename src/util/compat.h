@@ -71,6 +71,7 @@ typedef RelFileLocator RaftRelFile;
 #define raft_rel_file_tablespace(file)	((file).spcOid)
 #define raft_rel_file_number(file)	((file).relNumber)
 #define raft_rel_file_relation(file)	RelidByRelfilenumber((file).spcOid, (file).relNumber)
+#define raft_mapped_file_number		RelationMapOidToFilenumberForDatabase
 #else
 #include "storage/relfilenode.h"
 #include "utils/relfilenodemap.h"
@@ -80,6 +81,7 @@ typedef RelFileNode RaftRelFile;
 #define raft_rel_file_tablespace(file)	((file).spcNode)
 #define raft_rel_file_number(file)	((file).relNode)
 #define raft_rel_file_relation(file)	RelidByRelfilenode((file).spcNode, (file).relNode)
+#define raft_mapped_file_number		RelationMapOidToFilenodeForDatabase
 #endif
 
 /* Returns the array of all GUC records, and stores its length.  Needs utils/guc_tables.h. */

@@ -90,11 +90,18 @@ like(owner('CREATE DATABASE x TEMPLATE model'), qr/^55006: source/, 'the templat
 
 # --- the copy ---
 
+my $room = $user->value('SELECT pg_database_size(current_database())') -
+  value_in('model', q{SELECT pg_relation_size('raft.log') / 2});
+my $lsn = value_in('postgres', 'SELECT pg_current_wal_insert_lsn()');
 is( RaftDatabases::describe(
 		$user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
 	'ok',
 	'the session of CREATE DATABASE may itself use the template');
 $user->close;
+cmp_ok(value_in('postgres', "SELECT pg_current_wal_insert_lsn() - '$lsn'"),
+	'<', $room, "a copy does not write the template's raft.log to the WAL");
+is(value_in($_, 'SELECT count(*) > 0 FROM raft.log'), 't', "$_ has its raft.log after the copy")
+  foreach qw(model staging);
 foreach my $database (qw(model staging))
 {
 	is( value_in(
@@ -243,6 +250,7 @@ is(RaftDatabases::describe($copiers[0]->answer),
 	'ok', 'a database is copied right after its rename');
 owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
 
+value_in('model', 'VACUUM FREEZE pg_class');
 $stop->set('template_counted', 'error');
 isnt(owner('CREATE DATABASE x TEMPLATE model'),
 	'ok', 'CREATE DATABASE fails at an error while it copies a template');
@@ -256,7 +264,32 @@ is( value_in(
 	1,
 	'the node worker of a template is no longer hidden after the copy');
 
-my $copier = $cluster->client($leader, user => 'owner');
+value_in('model', 'VACUUM FREEZE pg_class');
+is(value_in('model', q{SELECT xmax FROM pg_class WHERE oid = 'raft.log'::regclass}),
+	0, "VACUUM removes what a failed copy has left in the template's pg_class");
+
+# Each step of these snapshots takes less than the timeout, and all together take more.
+my @held   = map { RaftInjection->new($cluster, $_) } $cluster->others($leader);
+my @steps  = qw(snapshot_defining snapshot_rows snapshot_copied);
+my $copier = $cluster->client($leader, user => 'owner', options => '-c raft_pg.wait_timeout=5s');
+
+foreach my $step (@steps) { $_->set($step, 'wait') foreach @held; }
+$copier->send_query('CREATE DATABASE slow TEMPLATE model');
+foreach my $step (@steps)
+{
+	sleep 3;
+	$_->clear($step) foreach @held;
+}
+is(RaftDatabases::describe($copier->answer), 'ok',
+	'CREATE DATABASE waits while its copies advance');
+owner('DROP DATABASE slow');
+$_->set('snapshot_rows', 'wait') foreach @held;
+like(owner('CREATE DATABASE slow TEMPLATE model', options => '-c raft_pg.wait_timeout=1s'),
+	qr/^08007/, 'CREATE DATABASE gives up if its copies stand still');
+$_->clear('snapshot_rows') foreach @held;
+$cluster->settle;
+
+$copier = $cluster->client($leader, user => 'owner');
 $stop->set('template_forgotten', 'error');
 $copier->send_query('CREATE DATABASE retried TEMPLATE model');
 $cluster->wait_for($leader, q{SELECT raft.why_waiting('retried') ~ 'template_forgotten'});

@@ -180,11 +180,12 @@ report_full(const Disk *disk)
 
 /*
  * Timeout handler: requests a query cancel once a disk is down to its reserve, and again at each
- * further call, because the build of an index catches errors.
+ * further call, because the build of an index catches errors.  Also publishes our progress.
  */
 static void
 check_disks(void)
 {
+	raft_progress_count_blocks();
 	foreach_ptr(Disk, disk, disks)
 	{
 		if (full_disk == NULL && lacks(disk, 0))

@@ -9,6 +9,7 @@
 #include "raft_pg.h"
 
 #include "catalog/pg_class.h"
+#include "executor/instrument.h"
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/shared.h"
@@ -138,6 +139,21 @@ raft_progress_table_done(uint64 size)
 	status.bytes_done += size - published_bytes;
 	table_bytes = published_bytes = 0;
 	publish();
+}
+
+void
+raft_progress_count_blocks(void)
+{
+	pg_atomic_write_u64(&my_group->snapshots->blocks,
+						pgBufferUsage.shared_blks_hit + pgBufferUsage.shared_blks_read +
+						pgBufferUsage.shared_blks_written + pgBufferUsage.temp_blks_read +
+						pgBufferUsage.temp_blks_written);
+}
+
+uint64
+raft_snapshot_blocks(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->snapshots->blocks);
 }
 
 void

@@ -35,6 +35,9 @@ extern void raft_progress_set_size(RaftIndex index, uint32 tables, uint64 bytes)
  */
 extern void raft_progress_received(uint64 bytes);
 
+/* Publishes the value of raft_snapshot_blocks().  A signal handler may call this. */
+extern void raft_progress_count_blocks(void);
+
 /*
  * Publishes that the snapshot worker has copied one more table.  "size" is that table's size
  * on the source's disk, by which the progress in bytes advances.

@@ -41,6 +41,7 @@ shmem_init(void *memory)
 	SpinLockInit(&snapshots->mutex);
 	pg_atomic_init_u64(&snapshots->installed_index, 0);
 	pg_atomic_init_u64(&snapshots->n_installed, 0);
+	pg_atomic_init_u64(&snapshots->blocks, 0);
 	pg_atomic_init_u32(&snapshots->files_due, false);
 	raft_published_init(&snapshots->status, next, sizeof(RaftSnapshotStatus));
 	next += raft_published_shmem_size(sizeof(RaftSnapshotStatus));
@@ -61,6 +62,7 @@ reset(RaftGroup *group)
 	raft_publish(&group->snapshots->installed, NULL);
 	pg_atomic_write_u64(&group->snapshots->installed_index, 0);
 	pg_atomic_write_u64(&group->snapshots->n_installed, 0);
+	pg_atomic_write_u64(&group->snapshots->blocks, 0);
 	pg_atomic_write_u32(&group->snapshots->files_due, true);
 }
 

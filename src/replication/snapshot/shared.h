@@ -27,6 +27,7 @@ struct RaftSnapshots
 	pg_atomic_uint64 installed_index;	/* RaftGroupInstalled.index of the last installed Raft
 										 * snapshot, or 0; written after "installed" */
 	pg_atomic_uint64 n_installed;	/* snapshots installed since the group was started */
+	pg_atomic_uint64 blocks;	/* see raft_snapshot_blocks() */
 
 	/* nonzero asks the applier to unlink the files that are listed in raft.deferred_unlinks */
 	pg_atomic_uint32 files_due;

@@ -126,6 +126,12 @@ extern const RaftGroupPart raft_snapshots_part;
 
 /* --- functions that any process may call --- */
 
+/*
+ * Returns how many blocks the current or last snapshot worker has accessed.  Unlike the bytes in its status,
+ * that also grows while it stores catalog rows, and within the build of an index.
+ */
+extern uint64 raft_snapshot_blocks(RaftGroup *group);
+
 /* Returns the other member that has this name.  Raises ERROR 42704 if there is none. */
 extern const RaftGroupMember *raft_snapshot_find_source(RaftGroup *group, const char *name);
 

@@ -27,6 +27,7 @@
 #include "replication/apply/parallel.h"
 #include "replication/builtins/xids.h"
 #include "replication/catalog/subscription_hooks.h"
+#include "replication/ddl/unlogged_tables.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/insert.h"
 #include "replication/order/apply_state.h"
@@ -37,6 +38,7 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
+#include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
 
@@ -293,7 +295,8 @@ may_have_origin(const RaftBatchEntry *item)
  *
  * Stops before the end of the batch, though only at the end of a commit group: after DDL, after an
  * entry whose RaftKind has a "committed" callback, before and after one with a replication origin, after
- * MAX_MILLISECONDS, or, with "careful", after MAX_CAREFUL_COMMANDS commands.
+ * MAX_MILLISECONDS, or, with "careful", after MAX_CAREFUL_COMMANDS commands.  Also stops once it has more than
+ * its share of the lock table, since the leader has not held the locks of all these entries at once.
  */
 static void
 apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
@@ -333,6 +336,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 		INSTR_TIME_SET_CURRENT(elapsed);
 		INSTR_TIME_SUBTRACT(elapsed, start);
 		if (raft_reaches(INSTR_TIME_GET_MILLISEC(elapsed), MAX_MILLISECONDS) ||
+			(i < batch->n && raft_exceeds(raft_count_own_locks(), max_locks_per_xact)) ||
 			(careful && run.batch->n_commands >= MAX_CAREFUL_COMMANDS))
 			break;
 	}
@@ -448,6 +452,8 @@ raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	const RaftEntry *last;
 
 	raft_assert(stored < batch->first);
+	for (int i = 0; i < batch->n; i++)
+		raft_unlogged_before_entry(&batch->entries[i].entry);
 	apply_batch(batch, stored, state);
 	raft_assert(batch->n_applied >= 1 && batch->n_applied <= batch->n);
 	last = &batch->entries[batch->n_applied - 1].entry;

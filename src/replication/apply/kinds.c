@@ -15,25 +15,17 @@
 #include "miscadmin.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/pause.h"
-#include "replication/ddl/unlogged_tables.h"
 #include "replication/roles/cross_group.h"
 #include "server/group/database_label.h"
 #include "server/tables/applied.h"
 #include "util/injection_point.h"
 
-/*
- * Applies the first entry of a term.  Unless this node is that term's leader, empties the unlogged
- * tables: the leader may change its own without ever appending a transaction.
- */
+/* Applies the first entry of a term. */
 static void
 execute_noop(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-
 	raft_chunks_track(run, index, item);
 	raft_reconciler_wake();
-	if (raft_group_role(group) != RAFT_LEADER || raft_group_term(group) != item->entry.term)
-		raft_unlogged_reset_all();
 }
 
 /*

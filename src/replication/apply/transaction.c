@@ -25,7 +25,6 @@
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
-#include "replication/ddl/unlogged_tables.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/indexes/creators.h"
 #include "replication/order/applied_index.h"
@@ -239,25 +238,6 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 	}
 }
 
-/*
- * Empties this node's unlogged tables if "entry" is the first transaction of its term that this
- * process applies, and another node has proposed it, since their rows are outdated once another
- * node leads (ddl/unlogged_tables.c). All transactions of a term come from its leader, so each
- * applier process checks only once per term.
- */
-static void
-reset_unlogged_once(const RaftEntry *entry)
-{
-	static RaftTerm checked_term = 0;
-	RaftNodeRow self;
-
-	if (entry->term == checked_term)
-		return;
-	if (raft_node_row_read(&self) && self.node_id != entry->origin.node)
-		raft_unlogged_reset_all();
-	checked_term = entry->term;
-}
-
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -265,7 +245,6 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 
 	if (item->xid != 0)
 		raft_applied_index_check_aborted(index, item->xid);
-	reset_unlogged_once(&item->entry);
 	run->events = RAFT_EVENTS_AS_LOGGED;
 	run->targets.emptied_later = raft_discard_emptied_after(index);
 

@@ -8,15 +8,15 @@
 #ifndef RAFT_DDL_UNLOGGED_TABLES_H
 #define RAFT_DDL_UNLOGGED_TABLES_H
 
-#include "raft_pg.h"
+#include "server/group/group.h"
 
 /*
- * Truncates all unlogged tables of this database that are not empty.  The applier calls this
- * before it applies the first transaction of a term in which another node leads.
+ * Truncates this database's unlogged tables if a committed entry shows that another node has led.  The
+ * applier calls this outside a transaction, before it applies the entry.
  *
- * It also calls this at the first entry of such a term.  That alone would not do for a physical
- * copy of the leader, which joins in the middle of a term.
+ * The first entry of a term shows that, even if the leader then changes only its unlogged tables.  So does
+ * the first transaction that we see, since a physical copy of the leader joins in the middle of a term.
  */
-extern void raft_unlogged_reset_all(void);
+extern void raft_unlogged_before_entry(const RaftEntry *entry);
 
 #endif							/* RAFT_DDL_UNLOGGED_TABLES_H */

@@ -77,7 +77,7 @@ $cluster->catch_up;
 my $held      = RaftInjection->new($cluster, $others[0]);
 my $repairing = $cluster->client($others[0]);
 
-Thresholds::lower($_, 0) foreach qw(most_locks RAFT_QUICK_PAGES BUDGET_MS);
+Thresholds::lower($_, 0) foreach qw(most_locks() RAFT_QUICK_PAGES BUDGET_MS);
 $held->set($_, 'wait')   foreach qw(settling snapshot_defining);
 $cluster->define('CREATE INDEX late ON app.item (n)');
 $held->wait_reached('settling');

@@ -145,7 +145,7 @@ build_step(const RaftUnbuilt *unbuilt)
 	RaftSelf	self;
 	bool		is_ready;
 
-	raft_indexes_await_writers(unbuilt->table);
+	raft_indexes_await_writers(table);
 	index = index_open(unbuilt->index, RowExclusiveLock);
 	is_ready = index->rd_index->indisready;
 	XactReadOnly = true;		/* keeps index expressions from calling setval() */

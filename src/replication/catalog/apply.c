@@ -59,6 +59,9 @@
 /* After streamed DDL, the locks are requested again after up to this many deadlocks. */
 #define MAX_DEADLOCKS	3
 
+/* The invalidation messages for this many rows overflow PostgreSQL's queue, which resets all caches. */
+#define MANY_ROWS		4096
+
 /* A lock on a relation that the applier must take before it stores the catalog rows. */
 typedef struct Lock
 {
@@ -391,6 +394,8 @@ store_rows(RaftCatalogApply *state)
 	take_locks(state);
 	evict_temporary(state);
 	state->store = raft_store_begin(false, NULL);
+	if (raft_exceeds(list_length(state->old) + list_length(state->new), MANY_ROWS))
+		raft_store_expect_many_rows();
 	MemoryContextSwitchTo(context);
 	foreach_ptr(OldRow, old, state->old)
 	{

@@ -557,6 +557,7 @@ raft_merge_begin(bool keeps_files, void (*after_relation) (Oid))
 	 * raft_store_begin() calls CommandCounterIncrement(), so it must precede taking our snapshot.
 	 */
 	merge->store = raft_store_begin(!keeps_files, after_relation);
+	raft_store_expect_many_rows();
 	merge->keeps_files = keeps_files;
 	merge->context = CurrentMemoryContext;
 	merge->row_context = raft_context_create("raft_pg merged row");

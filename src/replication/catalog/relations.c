@@ -25,6 +25,7 @@
 #include "catalog/storage.h"
 #include "catalog/storage_xlog.h"
 #include "miscadmin.h"
+#include "postmaster/interrupt.h"
 #include "replication/catalog/relations.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
@@ -34,13 +35,21 @@
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/catch_errors.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+
+/*
+ * If more relations than this have changed, their indexes are filled in one subtransaction.  From this
+ * number on, AtEOSubXact_RelationCache() scans the whole relcache (MAX_EOXACT_LIST in relcache.c).
+ */
+#define FEW_RELATIONS	32
 
 /* What storing the received catalog rows does to the relation with one OID. */
 typedef struct Change
@@ -74,6 +83,7 @@ typedef struct Change
 								 * have been decided for the index */
 	bool		needs_build;	/* true if the index is valid for the group, but its file on this
 								 * node is empty or incomplete */
+	bool		is_filled;		/* true if fill_ahead() has filled the index's file */
 	bool		ends_unbuilt;	/* true if the index was waiting for the maintenance worker to
 								 * build it, and that request must be withdrawn */
 } Change;
@@ -85,6 +95,8 @@ struct RaftRelations
 	HTAB	   *by_oid;			/* the Change of each relation, by its OID */
 	List	   *changes;		/* all entries (Change) of by_oid, in the order in which they were
 								 * created */
+	int			next;			/* position in "changes" at which fill_ahead() continues */
+	bool		is_early;		/* true during raft_relations_build_early() */
 	List	   *unbuilt;		/* OIDs of the indexes that were valid for the group, but not yet
 								 * built here, at raft_relations_begin() */
 	void		(*after_relation) (Oid);	/* if not NULL, for_each_change() calls this after each
@@ -146,7 +158,7 @@ raft_relations_is_emptied(RaftRelations *relations, Oid relation)
 /*
  * Calls "function" for each relation (Change) in relations->changes, including those that the
  * function itself adds.  After each call, frees the memory that the function has allocated, and
- * invokes the after_relation callback.
+ * invokes the after_relation callback; with InvalidOid if fill_ahead() has reported the index already.
  */
 static void
 for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Change *))
@@ -155,11 +167,13 @@ for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Cha
 
 	for (int i = 0; i < list_length(relations->changes); i++)
 	{
+		Change	   *change = list_nth(relations->changes, i);
+
 		CHECK_FOR_INTERRUPTS();
-		function(relations, list_nth(relations->changes, i));
+		function(relations, change);
 		MemoryContextReset(context);
 		if (relations->after_relation != NULL)
-			relations->after_relation(((Change *) list_nth(relations->changes, i))->oid);
+			relations->after_relation(change->is_filled ? InvalidOid : change->oid);
 	}
 	raft_context_leave(context);
 }
@@ -475,97 +489,170 @@ update_flags(RaftRelations *relations, Change *change)
  * see.
  */
 static void
-build_directly(Relation table, Oid index)
+build_directly(Relation table, const Change *change)
 {
-	HeapTuple	row = raft_index_tuple_copy(index);
+	HeapTuple	row = raft_index_tuple_copy(change->oid);
 	RaftSelf	self;
 
 	RAFT_FORM(pg_index, row)->indisvalid = RAFT_FORM(pg_index, row)->indisready = true;
 	raft_index_tuple_update(row);
 	raft_become_user(table->rd_rel->relowner, RAFT_RESTRICTED_READ_ONLY, &self);
-	raft_index_fill(table, index, false);
+	if (!change->is_filled)
+		raft_index_fill(table, change->oid, false);
 	raft_become_self(&self);
-	raft_unbuilt_end(index);
+	raft_unbuilt_end(change->oid);
 }
 
 /*
- * If change->needs_build says that an index is valid for the group but incomplete on this node,
- * builds the index or leaves the build to the maintenance worker.
- *
- * Does nothing if an index outside pg_toast has become valid meanwhile, or if a later step of
- * streamed DDL has dropped the index.  The applier always tries
- * to build two kinds of indexes at once, because it needs them to write rows: the primary key or
- * replica identity of a table that has got a new, empty file, and the index of a TOAST table.
+ * Returns true if an index is to be built now: it is valid for the group but incomplete on this node.
+ * That is not so if an index outside pg_toast has become valid meanwhile, or if a later step of
+ * streamed DDL has dropped the index.  raft_relations_build_early() takes only indexes without
+ * expressions or the like, whose table has got an empty file.
  */
+static bool
+is_due(RaftRelations *relations, const Change *change)
+{
+	Relation	index;
+	bool		is_early;
+
+	if (!change->needs_build || get_rel_relkind(change->oid) != RELKIND_INDEX ||
+		(!change->is_of_toast && get_index_isvalid(change->oid)))
+		return false;
+	if (!relations->is_early)
+		return true;
+	index = index_open(change->oid, AccessShareLock);
+	is_early = raft_relations_is_emptied(relations, index->rd_index->indrelid) &&
+		!raft_index_may_fail(index);
+	index_close(index, AccessShareLock);
+	return is_early;
+}
+
+/*
+ * Returns true if an index must be built at once, however long that takes.  The applier needs two kinds
+ * of indexes to write rows: the primary key or replica identity of a table that has got a new, empty
+ * file, and the index of a TOAST table.
+ */
+static bool
+is_urgent(RaftRelations *relations, Relation table, Relation index)
+{
+	if (!raft_is_applier() && raft_index_may_fail(index))
+		return false;
+	return IsToastRelation(table) ||
+		(raft_relations_is_emptied(relations, RelationGetRelid(table)) &&
+		 (index->rd_index->indisprimary || index->rd_index->indisreplident));
+}
+
+/* Builds an index if is_due(), or leaves the build to the maintenance worker. */
 static void
 build(RaftRelations *relations, Change *change)
 {
 	Relation	table;
 	Relation	index;
 	bool		is_emptied;
-	bool		is_urgent;
+	bool		must_build;
 	bool		is_plain;
 
-	if (!change->needs_build || get_rel_relkind(change->oid) != RELKIND_INDEX ||
-		(!change->is_of_toast && get_index_isvalid(change->oid)))
+	if (!is_due(relations, change))
 		return;
 	change->needs_build = false;
 	table = table_open(IndexGetRelation(change->oid, false), ShareLock);
 	index = index_open(change->oid, RowExclusiveLock);
 	is_emptied = raft_relations_is_emptied(relations, RelationGetRelid(table));
-	is_urgent = IsToastRelation(table) ||
-		(is_emptied && (index->rd_index->indisprimary || index->rd_index->indisreplident));
+	must_build = is_urgent(relations, table, index);
 	is_plain = !raft_index_may_fail(index);
 
 	/*
 	 * If the index's file is not empty, give the index a new, empty one.  The planner opens even
 	 * an invalid index, so the applier must first lock out all queries.
 	 */
-	if (RelationGetNumberOfBlocks(index) > 0)
+	if (!change->is_filled && RelationGetNumberOfBlocks(index) > 0)
 	{
 		if (raft_is_applier())
 			LockRelation(index, AccessExclusiveLock);
 		raft_storage_new_file(index);
 	}
 	index_close(index, NoLock);
-	if (is_plain && (is_urgent || (is_emptied && RelationGetNumberOfBlocks(table) == 0)))
-		build_directly(table, change->oid);
-	else if (is_urgent && raft_is_applier())
+	if (is_plain && (must_build || (is_emptied && RelationGetNumberOfBlocks(table) == 0)))
+		build_directly(table, change);
+	else if (change->is_filled)
+		raft_index_mark_built(change->oid);
+	else if (must_build)
 		(void) raft_index_provide_now(table, change->oid);
 	else
 		raft_index_provide(table, change->oid);
 	table_close(table, NoLock);
 }
 
-void
-raft_relations_build_indexes(RaftRelations *relations)
+/*
+ * Fills the new files of the indexes that are due, from relations->next on.  Runs in a subtransaction;
+ * "arg" is the RaftRelations.
+ *
+ * The snapshot worker must not keep the locks, which raft_locks_release_early() could not release.  Nothing
+ * but that worker changes the table before build() locks it again.
+ */
+static void
+fill_ahead(void *arg)
+{
+	RaftRelations *relations = arg;
+	MemoryContext context = raft_context_enter("raft_pg index");
+
+	while (relations->next < list_length(relations->changes))
+	{
+		Change	   *change = list_nth(relations->changes, relations->next++);
+		Relation	table;
+		Relation	index;
+
+		CHECK_FOR_INTERRUPTS();
+		MemoryContextReset(context);
+		if (!change->has_new_file || !is_due(relations, change))
+			continue;
+		table = table_open(IndexGetRelation(change->oid, false), ShareLock);
+		index = index_open(change->oid, RowExclusiveLock);
+		change->is_filled = raft_index_fill_ahead(table, index, is_urgent(relations, table, index));
+		index_close(index, RowExclusiveLock);
+		table_close(table, raft_is_applier() ? NoLock : ShareLock);
+		if (change->is_filled && relations->after_relation != NULL)
+			relations->after_relation(change->oid);
+	}
+	raft_context_leave(context);
+}
+
+/*
+ * Calls build() for each index.
+ *
+ * A build needs a subtransaction, since it may fail.  But at the end of each, AtSubCommit_smgr() and
+ * AtEOSubXact_RelationCache() visit all files and relations that the transaction has made.  So if these
+ * are many, we first fill all indexes in one subtransaction.  An error does not undo that for the earlier
+ * indexes, and we go on with the next.  build() then repeats the one that has failed, and handles the error.
+ */
+static void
+build_all(RaftRelations *relations, bool is_early)
 {
 	CommandCounterIncrement();
+	relations->is_early = is_early;
+	relations->next = 0;
+	while (raft_exceeds(list_length(relations->changes), FEW_RELATIONS) &&
+		   relations->next < list_length(relations->changes))
+	{
+		ErrorData  *error = raft_call_in_subtransaction(fill_ahead, relations);
+
+		if (error != NULL && ShutdownRequestPending)
+			ReThrowError(error);
+		CHECK_FOR_INTERRUPTS();
+	}
 	for_each_change(relations, build);
 }
 
-/* Calls build() for an index without expressions or the like, if its table has got an empty file. */
-static void
-build_early(RaftRelations *relations, Change *change)
+void
+raft_relations_build_indexes(RaftRelations *relations)
 {
-	Relation	index;
-	bool		is_early;
-
-	if (!change->needs_build || get_rel_relkind(change->oid) != RELKIND_INDEX)
-		return;
-	index = index_open(change->oid, AccessShareLock);
-	is_early = raft_relations_is_emptied(relations, index->rd_index->indrelid) &&
-		!raft_index_may_fail(index);
-	index_close(index, AccessShareLock);
-	if (is_early)
-		build(relations, change);
+	build_all(relations, false);
 }
 
 void
 raft_relations_build_early(RaftRelations *relations)
 {
-	CommandCounterIncrement();
-	for_each_change(relations, build_early);
+	build_all(relations, true);
 }
 
 /* --- once the new catalog rows are visible --- */

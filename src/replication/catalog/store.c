@@ -35,6 +35,7 @@
 #include "catalog/pg_subscription_rel.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
+#include "catalog/storage.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "pgstat.h"
@@ -127,6 +128,20 @@ raft_store_begin(bool is_unrelated, void (*after_relation) (Oid))
 	store->relations = raft_relations_begin(after_relation);
 	store->command = GetCurrentCommandId(false);
 	return store;
+}
+
+/*
+ * AddRelcacheInvalidationMessage() compares each message with all earlier ones of the command, until it
+ * finds one for the same relation or for all.  RelationCacheInvalidate() passes over relations that have
+ * got a file in this transaction, so these need messages of their own.
+ */
+void
+raft_store_expect_many_rows(void)
+{
+	RaftRelFile *files;
+
+	if (smgrGetPendingDeletes(false, &files) == 0)
+		CacheInvalidateRelcacheAll();
 }
 
 /*

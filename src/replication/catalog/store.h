@@ -37,6 +37,12 @@ typedef struct RaftStore RaftStore;
  */
 extern RaftStore *raft_store_begin(bool is_unrelated, void (*after_relation) (Oid));
 
+/*
+ * Keeps the cost of cache invalidation from growing with the square of the number of relations, by
+ * invalidating all of them.  Call this right after raft_store_begin(), if thousands of rows may follow.
+ */
+extern void raft_store_expect_many_rows(void);
+
 /* Deletes a row that the caller has read from this node's catalog, identified by row->t_self. */
 extern void raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row);
 

@@ -223,7 +223,7 @@ raft_index_fill(Relation table, Oid oid, bool is_strict)
 		task.checks_unique = false;
 		fill(&task);
 	}
-	index_close(index, NoLock);
+	index_close(index, RowExclusiveLock);
 }
 
 /* The arguments of build(), which builds one index in a subtransaction. */
@@ -232,28 +232,32 @@ typedef struct Build
 	Relation	table;
 	Oid			index;
 	int			limit_ms;		/* time limit for the build; 0 = none */
+	bool		raises_duplicates;	/* true = a duplicate in a unique index is an error */
 } Build;
 
 /*
  * Builds an index as the table's owner, and raises an error if that takes longer than the Build's
- * limit_ms (0 = no limit).  An index whose file is not empty gets a new file first.  Runs in a
- * subtransaction; "arg" is a Build.
+ * limit_ms (0 = no limit).  An index whose file is not empty gets a new file first.  "arg" is a Build.
+ *
+ * We release our lock on the index, since the caller has locked the table.  The commit of a
+ * subtransaction would hand it to the top transaction, out of reach of raft_locks_release_early().
  */
 static void
 build(void *arg)
 {
 	const Build *task = arg;
 	Relation	index = index_open(task->index, RowExclusiveLock);
+	bool		is_strict = task->raises_duplicates && !index->rd_index->indisexclusion;
 	RaftSelf	self;
 
 	if (RelationGetNumberOfBlocks(index) > 0)
 		raft_storage_new_file(index);
-	index_close(index, NoLock);
+	index_close(index, RowExclusiveLock);
 	CommandCounterIncrement();
 	raft_watchdog_start(task->limit_ms);
 	raft_index_become_owner(task->table, task->index, &self);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* the index's functions may run queries */
-	raft_index_fill(task->table, task->index, false);
+	raft_index_fill(task->table, task->index, is_strict);
 	PopActiveSnapshot();
 	raft_become_self(&self);
 	raft_watchdog_stop();
@@ -270,6 +274,13 @@ raft_index_can_wait(Relation index)
 	return index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT;
 }
 
+void
+raft_index_mark_built(Oid index)
+{
+	raft_index_set_flags(index, RAFT_FLAGS_VALID);
+	raft_unbuilt_end(index);
+}
+
 /*
  * Builds the index within limit_ms (0 = no limit), makes it valid, and returns true.  If the build
  * fails, marks the index as unbuilt and returns false.  The error is raised instead if "can_wait"
@@ -278,7 +289,7 @@ raft_index_can_wait(Relation index)
 static bool
 try_build(Relation table, Oid index, int limit_ms, bool can_wait)
 {
-	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms});
+	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms, false});
 
 	(void) raft_watchdog_disarm();
 	if (error != NULL && (!can_wait || ShutdownRequestPending))
@@ -288,8 +299,7 @@ try_build(Relation table, Oid index, int limit_ms, bool can_wait)
 		raft_unbuilt_begin(index);
 		return false;
 	}
-	raft_index_set_flags(index, RAFT_FLAGS_VALID);
-	raft_unbuilt_end(index);
+	raft_index_mark_built(index);
 	return true;
 }
 
@@ -320,26 +330,71 @@ raft_index_may_be_slow(Oid oid)
 	return pages > RAFT_QUICK_PAGES / 128 || (pages > 0 && raft_index_calls_functions(oid, NULL));
 }
 
+/*
+ * Returns the milliseconds that the build of an index may take now, 0 for no limit, or -1 if it is to
+ * be left to the maintenance worker.  Sets *counts if the time must be reported to raft_index_spend().
+ */
+static int
+time_limit(Relation table, Relation index, bool *counts)
+{
+	*counts = false;
+	if (!raft_index_can_wait(index) ||
+		(!raft_is_applier() && !raft_index_calls_functions(RelationGetRelid(index), NULL)))
+		return 0;
+	if (RelationGetNumberOfBlocks(table) == 0)
+		return raft_index_function_timeout_ms;
+	if (!raft_is_applier() || raft_index_table_is_large(table) || !raft_index_spend(0))
+		return -1;
+	*counts = true;
+	return raft_threshold(BUDGET_MS) - (int) (spent.time / 1000);
+}
+
+/* The empty B-tree needs no subtransaction, since raft_btree_initialize() evaluates nothing. */
 void
 raft_index_provide(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
 	bool		can_wait = raft_index_can_wait(index);
-	BlockNumber pages = RelationGetNumberOfBlocks(table);
+	bool		is_empty = is_empty_btree(table, index);
+	bool		counts;
+	int			limit_ms = time_limit(table, index, &counts);
 	RaftTime	start = raft_now();
 
 	index_close(index, NoLock);
-	if (!can_wait || (!raft_is_applier() && !raft_index_calls_functions(oid, NULL)))
-		(void) try_build(table, oid, 0, can_wait);
-	else if (pages == 0)
-		(void) try_build(table, oid, raft_index_function_timeout_ms, true);
-	else if (!raft_is_applier() || raft_index_table_is_large(table) || !raft_index_spend(0))
+	if (is_empty)
+	{
+		build(&(Build) {table, oid, 0, false});
+		raft_index_mark_built(oid);
+	}
+	else if (limit_ms < 0)
 		raft_unbuilt_begin(oid);
 	else
-	{
-		(void) try_build(table, oid, raft_threshold(BUDGET_MS) - (int) (spent.time / 1000), true);
+		(void) try_build(table, oid, limit_ms, can_wait);
+	if (counts)
 		(void) raft_index_spend(raft_now() - start);
+}
+
+bool
+raft_index_fill_ahead(Relation table, Relation index, bool is_urgent)
+{
+	bool		counts = false;
+	int			limit_ms = is_urgent ? 0 : time_limit(table, index, &counts);
+	RaftTime	start = raft_now();
+
+	if (limit_ms < 0 || RelationGetNumberOfBlocks(index) > 0)
+		return false;
+	PG_TRY();
+	{
+		build(&(Build) {table, RelationGetRelid(index), limit_ms, true});
 	}
+	PG_FINALLY();
+	{
+		(void) raft_watchdog_disarm();
+		if (counts)
+			(void) raft_index_spend(raft_now() - start);
+	}
+	PG_END_TRY();
+	return true;
 }
 
 void

@@ -92,6 +92,17 @@ extern bool raft_index_may_be_slow(Oid oid);
 extern void raft_index_provide(Relation table, Oid index);
 
 /*
+ * Fills the empty file of an index, if raft_index_provide() would build it now or "is_urgent" is true,
+ * and returns whether it has.  Begins no subtransaction, so any failure raises an error, even a
+ * duplicate.  The result is only in the file, and so survives the rollback of a subtransaction that
+ * did not create that file.  Call raft_index_mark_built() afterwards.
+ */
+extern bool raft_index_fill_ahead(Relation table, Relation index, bool is_urgent);
+
+/* Makes an index valid that has just been filled in this transaction. */
+extern void raft_index_mark_built(Oid index);
+
+/*
  * Builds an unbuilt index in the current transaction, however long that takes, makes it valid, and
  * returns true.  If the build fails, leaves the index unbuilt and returns false, except that the
  * error is raised at a shutdown.  The caller must have locked out writers of the table and, if the

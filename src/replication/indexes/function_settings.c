@@ -23,6 +23,7 @@
 #include "catalog/pg_index.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "parser/scansup.h"
@@ -283,6 +284,9 @@ raft_index_settings_get(const RaftIndexNeeds *needs)
 
 /* --- applying the settings, in a worker --- */
 
+/* The number of accepted values that set_value() remembers. */
+#define ACCEPTED_VALUES		64
+
 /*
  * Warns that this server has rejected the leader's value of a setting, once per setting and
  * process.  It is not an error, because most functions do not really depend on the setting.
@@ -324,20 +328,39 @@ set_unprivileged(void *item)
  * already.  If the value is rejected, only logs a warning, once per setting and process.  A worker
  * catches the error in a subtransaction, because a check hook may raise an ERROR whatever level we
  * ask for.  An error of class 57, such as a query cancel, is rethrown.
+ *
+ * The end of a subtransaction visits all relations that the transaction has made, so a worker begins none
+ * for a value that was accepted before.  Should that fail, it raises the error, but only once.
  */
 static void
 set_value(const char *name, const char *value)
 {
+	static uint32 accepted[ACCEPTED_VALUES];	/* hashes of names and values */
+	static uint32 n_accepted = 0;
+	static bool has_failed = false;
 	const char *own = GetConfigOption(name, true, false);
 	const char *item[] = {name, value};
+	uint32		hash;
 	ErrorData  *error;
 
 	if (own != NULL && strcmp(own, value) == 0)
 		return;
+	hash = hash_combine(string_hash(name, strlen(name) + 1), string_hash(value, strlen(value) + 1));
+	for (uint32 i = 0; raft_is_worker() && !has_failed && i < Min(n_accepted, ACCEPTED_VALUES); i++)
+	{
+		if (accepted[i] != hash)
+			continue;
+		has_failed = true;
+		set_unprivileged(item);
+		has_failed = false;
+		return;
+	}
 	error = raft_call_catching_if_allowed(set_unprivileged, item);
-	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
+	if (error == NULL)
+		accepted[n_accepted++ % ACCEPTED_VALUES] = hash;
+	else if (ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
 		ReThrowError(error);
-	if (error != NULL)
+	else
 		report_refusal(name, error);
 }
 

@@ -138,6 +138,19 @@ raft_is_unbuilt(Oid index)
 		raft_index_row_read(index, &row) && row.is_unbuilt;
 }
 
+List *
+raft_unbuilt_of(Relation table)
+{
+	List	   *all = NIL;
+
+	foreach_oid(index, RelationGetIndexList(table))
+	{
+		if (!get_index_isvalid(index) && raft_is_unbuilt(index))
+			all = lappend(all, describe(index));
+	}
+	return all;
+}
+
 Oid
 raft_unbuilt_constraint(Oid table)
 {
@@ -193,7 +206,8 @@ raft_unbuilt_take_added(bool *has_constraint)
 
 /*
  * Returns an index of the table that is ready for inserts although it is invalid for the whole
- * group, not just unbuilt here.  Returns InvalidOid if there is none.
+ * group, not just unbuilt here.  Returns InvalidOid if there is none.  Like ExecCloseIndices(), keeps
+ * no lock on an index.
  */
 static Oid
 find_ready_invalid(Relation table)
@@ -207,7 +221,7 @@ find_ready_invalid(Relation table)
 
 		if (!index->rd_index->indisvalid && index->rd_index->indisready && !raft_is_unbuilt(oid))
 			found = oid;
-		index_close(index, NoLock);
+		index_close(index, RowExclusiveLock);
 	}
 	list_free(indexes);
 	return found;

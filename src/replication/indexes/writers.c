@@ -99,16 +99,18 @@ waiters_tag(void)
  * an index cannot have written a table with an unbuilt constraint: see await_need().
  */
 void
-raft_indexes_await_writers(Oid table)
+raft_indexes_await_writers(Relation table)
 {
 	LOCKTAG		tag = waiters_tag();
 	VirtualTransactionId *writers;
-	bool		has_constraint = OidIsValid(raft_unbuilt_constraint(table));
+	bool		has_constraint = false;
 	LOCKTAG		table_tag;
 	int			n_writers;
 
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_of(table))
+		has_constraint |= unbuilt->is_constraint;
 	InvalidateCatalogSnapshot();	/* its xmin would hold VACUUM back while we wait */
-	SET_LOCKTAG_RELATION(table_tag, MyDatabaseId, table);
+	SET_LOCKTAG_RELATION(table_tag, MyDatabaseId, RelationGetRelid(table));
 	writers = GetLockConflicts(&table_tag, ShareLock, &n_writers);
 	for (int i = 0; i < n_writers; i++)
 	{

@@ -43,7 +43,7 @@ extern void raft_indexes_await_matching(RaftIndexFilter filter);
  * and so may not have seen the current flags of an index in pg_index.  This is WaitForLockers(),
  * except for those that have only locked the table, and now wait for the worker themselves.
  */
-extern void raft_indexes_await_writers(Oid table);
+extern void raft_indexes_await_writers(Relation table);
 
 /*
  * Raises ERROR 40001 if the table, which the current transaction has written, has an unbuilt unique

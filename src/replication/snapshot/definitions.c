@@ -58,7 +58,7 @@ struct RaftDefinitions
 /*
  * Adds a relation that exists before the snapshot to the appropriate list in "definitions".  A
  * user's relation other than an index is locked in EXCLUSIVE mode, which keeps out writers, and
- * also VACUUM, which would update its row of pg_class.  That lock is released again at once if the
+ * also VACUUM, which would update its row of pg_class.  That lock is soon released again if the
  * relations are too many for the lock table.
  */
 static void

@@ -44,6 +44,12 @@
 #define LOCKS_PER_ROUND		64
 
 /*
+ * Counting or releasing locks takes as long as there are locks.  So raft_locks_release_early() passes over
+ * one call for each LOCKS_PER_CALL locks that it may hold.
+ */
+#define LOCKS_PER_CALL		256
+
+/*
  * If a Raft snapshot has so many objects that raft_locks_release_early() releases their locks,
  * that function also resets the catalog caches once in this many calls.  Otherwise their memory
  * would grow with the size of the database's schema.
@@ -52,7 +58,7 @@
 
 static ResourceOwner owner = NULL;	/* owns what raft_locks_release_early() releases */
 static bool are_too_many = false;	/* true if locks are too many to keep until the commit */
-static uint32 n_releases = 0;	/* times that raft_locks_release_early() released locks */
+static uint32 n_calls = 0;		/* calls of raft_locks_release_early() */
 
 /* --- DDL --- */
 
@@ -105,16 +111,19 @@ raft_locks_acquire_maintenance(bool for_session)
 }
 
 /*
- * Returns true if n locks fill at most a third of the shared lock table.  The rest is left for
- * other sessions, and for the locks that the snapshot worker takes while it installs one more
- * object.
+ * Returns a third of the size of the shared lock table.  The rest is left for other sessions, and for
+ * the locks that the snapshot worker takes until it counts again.
  */
+static int64
+most_locks(void)
+{
+	return (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts) / 3;
+}
+
 bool
 raft_locks_fit(int64 n)
 {
-	int64		most_locks = (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts) / 3;
-
-	return !raft_exceeds(n, most_locks);
+	return !raft_exceeds(n, most_locks());
 }
 
 void
@@ -155,16 +164,17 @@ release_sequences(void)
 void
 raft_locks_release_early(void)
 {
-	if (CurrentResourceOwner != owner)
+	n_calls++;
+	if (are_too_many &&
+		raft_crosses(OBJECTS_PER_CACHE_RESET, n_calls % raft_threshold(OBJECTS_PER_CACHE_RESET) == 0))
+		ResetCatalogCaches();
+	if (CurrentResourceOwner != owner || n_calls % (raft_threshold(most_locks()) / LOCKS_PER_CALL + 1) != 0)
 		return;
 	are_too_many = are_too_many || !raft_locks_fit(raft_count_own_locks());
 	if (!are_too_many)
 		return;
 	LockReleaseCurrentOwner(NULL, 0);
 	release_sequences();
-	if (raft_crosses(OBJECTS_PER_CACHE_RESET,
-					 ++n_releases % raft_threshold(OBJECTS_PER_CACHE_RESET) == 0))
-		ResetCatalogCaches();
 }
 
 bool

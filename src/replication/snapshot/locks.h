@@ -65,14 +65,14 @@ extern void raft_locks_begin(void);
 /*
  * Releases the locks taken since raft_locks_begin() if this process's locks fill more than a third
  * of the shared lock table, or if raft_locks_expect_too_many() was called.  Once that has happened,
- * every later call releases them as well, and occasionally resets the catalog caches.  Does nothing
- * unless the resource owner of raft_locks_begin() is current.  Call this after each object that a
- * Raft snapshot installs, while no relation is open.
+ * later calls release them as well, and occasionally reset the catalog caches.  Only every few calls look
+ * at the locks, and only if the resource owner of raft_locks_begin() is current.  Call this after each
+ * object that a Raft snapshot installs, while no relation is open.
  */
 extern void raft_locks_release_early(void);
 
 /*
- * Makes each later call of raft_locks_release_early() release locks, however few are held.  Call
+ * Makes later calls of raft_locks_release_early() release locks, however few are held.  Call
  * this if it is known in advance that the locks for a Raft snapshot will not fit into the lock
  * table.
  */

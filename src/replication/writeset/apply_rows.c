@@ -313,10 +313,9 @@ static void
 build_keys(RaftTarget *target)
 {
 	raft_index_workers_wait();
-	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_of(target->table))
 	{
-		if (unbuilt->table != RelationGetRelid(target->table) || !unbuilt->is_constraint ||
-			raft_index_calls_functions(unbuilt->index, NULL))
+		if (!unbuilt->is_constraint || raft_index_calls_functions(unbuilt->index, NULL))
 			continue;
 		LockRelation(target->table, AccessExclusiveLock);
 		if (raft_is_unbuilt(unbuilt->index))

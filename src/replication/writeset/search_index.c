@@ -207,9 +207,9 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 	Oid			best = InvalidOid;
 	double		saved;
 
-	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_list())
+	foreach_ptr(const RaftUnbuilt, unbuilt, raft_unbuilt_of(table))
 	{
-		if (unbuilt->table == table->rd_id && !raft_index_calls_functions(unbuilt->index, NULL) &&
+		if (!raft_index_calls_functions(unbuilt->index, NULL) &&
 			rank_of(table, unbuilt->index, key) > rank_of(table, best, key))
 			best = unbuilt->index;
 	}

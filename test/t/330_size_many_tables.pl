@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftInjection;
 use Test::More;
@@ -40,15 +41,21 @@ sub locks_at
 	return $n;
 }
 
-# Returns how many transactions and subtransactions have made the follower's matching indexes valid.
-sub builders
+# Executes SQL on a server, and returns how many subtransactions the follower begins until it has caught up.
+sub subtransactions
 {
-	my ($pattern) = @_;
+	my ($name, $sql) = @_;
+	my $node = $cluster->node($follower);
 
 	$cluster->catch_up;
-	return $cluster->value(
-		$follower, "SELECT count(DISTINCT xmin::text) FROM pg_index
-		WHERE indisvalid AND indexrelid::regclass::text ~ '^event\\d+_$pattern'");
+	$cluster->execute($follower, $_)
+	  foreach 'ALTER SYSTEM SET log_min_messages = debug5', 'SELECT pg_reload_conf()';
+	my $offset = -s $node->logfile;
+	$name eq $leader ? $app->value($sql) : $cluster->value($name, $sql);
+	$cluster->catch_up;
+	$cluster->execute($follower, $_)
+	  foreach 'ALTER SYSTEM RESET log_min_messages', 'SELECT pg_reload_conf()';
+	return scalar(() = slurp_file($node->logfile, $offset) =~ /StartSubTransaction\(1\)/g);
 }
 
 $app->value(
@@ -58,12 +65,10 @@ $app->value("CREATE TABLE event$_ PARTITION OF event FOR VALUES IN ($_)") foreac
 
 # --- an applier ---
 
-$app->value('CREATE INDEX ON event USING hash (b)');
-is(builders('b_'), 1,
-	'an applier builds an index on many partitions without a subtransaction for each');
-$app->value('TRUNCATE event');
-is(builders('abs'), 1,
-	'TRUNCATE of many partitions needs no subtransaction for an index on an expression');
+cmp_ok(subtransactions($leader, 'CREATE INDEX ON event USING hash (b)'),
+	'<', 20, 'an applier builds an index on many partitions without a subtransaction for each');
+cmp_ok(subtransactions($leader, 'TRUNCATE event'),
+	'<', 20, 'TRUNCATE of many partitions needs no subtransaction for an index on an expression');
 
 $stop->set('committing', 'wait');
 $app->value('INSERT INTO event SELECT g, g, g, g FROM generate_series(1, 60) g');
@@ -99,9 +104,23 @@ $app->value('DROP INDEX picky');
 
 # --- a snapshot ---
 
-$cluster->catch_up;
-$cluster->value($follower, 'SELECT raft_repair()');
-is(builders(''), 1, 'a snapshot builds its indexes without a subtransaction for each');
+cmp_ok(subtransactions($follower, 'SELECT raft_repair()'),
+	'<', 20, 'a snapshot builds its indexes without a subtransaction for each');
+
+# The worker has locked pg_class by then, so we look from another database.
+my $repair = $cluster->client($follower);
+$stop->set('snapshot_commit', 'wait');
+$repair->send_query('SELECT raft_repair()');
+my $worker = $stop->wait_reached('snapshot_commit');
+cmp_ok(
+	$cluster->value(
+		$follower,
+		"SELECT count(*) FROM pg_locks WHERE pid = $worker AND relation >= 16384",
+		dbname => 'template1'),
+	'<', 60,
+	'a snapshot of many tables does not keep their indexes locked');
+$stop->clear('snapshot_commit');
+$repair->answer;
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify(indexes => true)'),
 	't', 'the indexes that a snapshot has built together are intact');
 

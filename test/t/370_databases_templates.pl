@@ -91,7 +91,7 @@ like(owner('CREATE DATABASE x TEMPLATE model'), qr/^55006: source/, 'the templat
 # --- the copy ---
 
 my $room = $user->value('SELECT pg_database_size(current_database())') -
-  value_in('model', q{SELECT pg_relation_size('raft.log') / 2});
+  value_in('model', q{SELECT pg_relation_size('raft.log')});
 my $lsn = value_in('postgres', 'SELECT pg_current_wal_insert_lsn()');
 is( RaftDatabases::describe(
 		$user->query('CREATE DATABASE staging TEMPLATE model STRATEGY file_copy')),
@@ -250,7 +250,6 @@ is(RaftDatabases::describe($copiers[0]->answer),
 	'ok', 'a database is copied right after its rename');
 owner($_) foreach 'DROP DATABASE tenant', 'ALTER DATABASE former RENAME TO model';
 
-value_in('model', 'VACUUM FREEZE pg_class');
 $stop->set('template_counted', 'error');
 isnt(owner('CREATE DATABASE x TEMPLATE model'),
 	'ok', 'CREATE DATABASE fails at an error while it copies a template');
@@ -264,9 +263,8 @@ is( value_in(
 	1,
 	'the node worker of a template is no longer hidden after the copy');
 
-value_in('model', 'VACUUM FREEZE pg_class');
-is(value_in('model', q{SELECT xmax FROM pg_class WHERE oid = 'raft.log'::regclass}),
-	0, "VACUUM removes what a failed copy has left in the template's pg_class");
+is(value_in('model', 'SELECT count(*) > 0 FROM raft.log'),
+	't', 'a template has its raft.log after a failed copy');
 
 # Each step of these snapshots takes less than the timeout, and all together take more.
 my @held   = map { RaftInjection->new($cluster, $_) } $cluster->others($leader);

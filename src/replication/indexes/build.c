@@ -20,6 +20,7 @@
 
 #include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/nbtree.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/index.h"
@@ -349,19 +350,32 @@ time_limit(Relation table, Relation index, bool *counts)
 	return raft_threshold(BUDGET_MS) - (int) (spent.time / 1000);
 }
 
-/* The empty B-tree needs no subtransaction, since raft_btree_initialize() evaluates nothing. */
+/*
+ * Returns true if the build of an index runs nobody's code but PostgreSQL's, and reads no row, so that it
+ * needs no subtransaction.  raft_btree_initialize() calls only the "equalimage" support functions.
+ */
+static bool
+is_trivial(Relation table, Relation index)
+{
+	bool		result = is_empty_btree(table, index);
+
+	for (int key = 1; result && key <= IndexRelationGetNumberOfKeyAttributes(index); key++)
+		result = index_getprocid(index, key, BTEQUALIMAGE_PROC) < FirstNormalObjectId;
+	return result;
+}
+
 void
 raft_index_provide(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
 	bool		can_wait = raft_index_can_wait(index);
-	bool		is_empty = is_empty_btree(table, index);
+	bool		cannot_fail = is_trivial(table, index);
 	bool		counts;
 	int			limit_ms = time_limit(table, index, &counts);
 	RaftTime	start = raft_now();
 
 	index_close(index, NoLock);
-	if (is_empty)
+	if (cannot_fail)
 	{
 		build(&(Build) {table, oid, 0, false});
 		raft_index_mark_built(oid);

@@ -144,4 +144,12 @@ extern bool raft_group_has_removed(RaftGroup *group, RaftNodeId id);
 /* Returns the name of the member with this id, palloc'd, or NULL if it is unknown. */
 extern char *raft_group_member_name(RaftGroup *group, RaftNodeId id);
 
+/*
+ * raft_group_set_dialing() records that the node worker is connecting to the peer with this name, and will
+ * give up at "until"; 0 says that the attempt is over.  Only its last attempt is kept.
+ * raft_count_dialing() returns how many of this server's groups are connecting to that peer.
+ */
+extern void raft_group_set_dialing(RaftGroup *group, const char *peer, RaftTime until);
+extern int	raft_count_dialing(const char *peer, RaftTime now);
+
 #endif							/* RAFT_GROUP_STATUS_H */

@@ -44,7 +44,7 @@ def beside(ours, theirs):
 
 def dump(system, size, restore='cat'):
     yield
-    subprocess.run(f"set -o pipefail; pg_dump '{system.leader.conninfo()}' | {restore} >/dev/null",
+    subprocess.run(f"set -o pipefail; pg_dump --no-subscriptions '{system.leader.conninfo()}' | {restore} >/dev/null",
                    shell=True, executable='bash', check=True)
 
 
@@ -290,7 +290,7 @@ class OldSnapshot(Dimension):
         system.spare.sql('CREATE TABLE news (id serial PRIMARY KEY)', 'CREATE PUBLICATION news FOR TABLE news',
                          dbname='postgres')
         system.sql(f"""CREATE SUBSCRIPTION news CONNECTION '{system.spare.conninfo('postgres')}'
-            PUBLICATION news WITH (copy_data = off)""")
+            PUBLICATION news WITH (copy_data = off, synchronous_commit = on)""")
         system.readers = [server.connect() for server in system.servers]
         for reader in system.readers:
             Server.execute(reader, ['BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT 1'])

@@ -167,7 +167,9 @@ class Meter:
         self.thread.join()
         self.peak.update(time=self.server.processor_time(), wal=self.server.wal_position())
         if self.server.postmaster is not self.postmaster:
-            self.before['time'] = 0  # it has been restarted
+            self.before.update(time=0, memory=0)  # it has been restarted
+            if not self.postmaster:
+                self.before['wal'] = self.peak['wal']  # it could not tell us at first
         return {name: max(self.peak[name] - self.before[name], 0) for name in self.peak}
 
 

@@ -23,9 +23,6 @@ MAX_LEADER_RATIO = 5
 # Each cost has a unit, and a least amount.  A smaller one is noise, and counts as this much.
 COSTS = {'time': ('s', 0.05), 'memory': ('MB', 32), 'locks': ('locks', 200), 'wal': ('MB of WAL', 1)}
 
-# The operations that miss the bar by design, as doc/concepts/limits.md says under "Growth".
-BY_DESIGN = set()
-
 
 def measure(system, operation, size):
     """Returns the costs of the leader and of a follower, or the error with which the operation has failed."""
@@ -70,7 +67,7 @@ def run(dimension, sizes):
     return results
 
 
-def report(key, name, results, sizes, chart):
+def report(name, results, sizes, chart):
     """Prints the costs of an operation, other than those that are too small to count.  Returns the misses."""
     if errors := [ours for _, ours in results if isinstance(ours, str)]:
         print(f'  {name:32}REFUSED: {errors[0]}')
@@ -85,14 +82,13 @@ def report(key, name, results, sizes, chart):
             is_limited = (server, cost) == ('leader', 'time')
             is_missed = (ratios[-1] > MAX_GROWTH * max(ratios[0], 0.5) or
                          is_limited and max(ratios) > MAX_LEADER_RATIO)
-            verdict = '' if not is_missed else 'by design' if (key, name) in BY_DESIGN else 'MISSED'
-            misses += verdict == 'MISSED'
+            misses += is_missed
             if cost == 'time':
                 chart[server] += [*(f'{size} {ratio}' for size, ratio in zip(sizes, ratios)), '']
             if cost == 'time' or max(map(max, pairs)) > least:
                 print(f'  {name:32}{server:9}{unit:10}', *(
                     f'{ours:9.2f} /{theirs:9.2f} ={ratio:6.1f}' for (theirs, ours), ratio in zip(pairs, ratios)),
-                    verdict, flush=True)
+                    'MISSED' if is_missed else '', flush=True)
     return misses
 
 
@@ -112,7 +108,7 @@ def main():
         chart = {'leader': [], 'follower': []}
         print(f'\n{dimension.__doc__ + ": raft_pg / plain = ratio":53}', *(f'{size:28}' for size in sizes), flush=True)
         for name, results in run(dimension, sizes).items():
-            misses += report(key, name, results, sizes, chart)
+            misses += report(name, results, sizes, chart)
         with Path('growth.data').open('a') as data:
             for lines in chart.values():
                 print(f'"{dimension.__doc__}"', *lines, '', sep='\n', file=data)

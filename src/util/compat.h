@@ -13,6 +13,7 @@
 #include "catalog/pg_class_d.h"
 #include "nodes/parsenodes.h"
 #include "storage/buf.h"
+#include "storage/lockdefs.h"
 #include "storage/smgr.h"
 #include "utils/wait_event.h"
 
@@ -25,6 +26,11 @@
 
 #if PG_VERSION_NUM < 150000
 #error "raft_pg needs PostgreSQL 15 or later"
+#endif
+
+/* Without this lock, our updates of pg_class and pg_database could undo an in-place update. */
+#ifndef InplaceUpdateTupleLock
+#error "raft_pg needs a minor release of PostgreSQL from November 2024 or later (15.9, 16.5, 17.1)"
 #endif
 
 /*

@@ -15,6 +15,7 @@
 
 #include "access/htup_details.h"
 #include "port/pg_bitutils.h"
+#include "storage/shmem.h"
 #include "util/assert.h"
 #include "util/spill.h"
 

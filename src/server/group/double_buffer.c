@@ -28,6 +28,7 @@
 #include "server/group/double_buffer.h"
 
 #include "miscadmin.h"
+#include "storage/shmem.h"
 #include "util/injection_point.h"
 
 Size

@@ -26,6 +26,7 @@
 
 #include "port/atomics.h"
 #include "server/log/ring.h"
+#include "storage/shmem.h"
 
 /*
  * The array of record positions in shared memory has one element per this many bytes of the ring.

@@ -7,14 +7,15 @@ draw_growth()
 {
     local titles
 
-    titles=$(grep '^"' "$work/growth.data" | uniq | paste -sd ,)
+    titles=$(sed -n 's/^# //p' "$work/growth.data" | uniq | paste -sd ,)
     gnuplot >"$CHART" <<END
 set terminal svg size 840,520 font "sans-serif,11" background "white" noenhanced
 array titles = [$titles]
 set multiplot layout 3,4 title "Processor time of each operation, divided by that on a primary and its standby"
 set border 3
 set logscale xy
-set xtics nomirror rotate by -30
+set autoscale xfix
+set xtics nomirror
 set ytics nomirror (0.1, 1, 5, 100)
 set grid ytics
 unset key

@@ -111,7 +111,7 @@ def main():
             misses += report(name, results, sizes, chart)
         with Path('growth.data').open('a') as data:
             for lines in chart.values():
-                print(f'"{dimension.__doc__}"', *lines, '', sep='\n', file=data)
+                print(f'# "{dimension.__doc__}"', *lines, '', sep='\n', file=data)
     print(f'\n{misses} costs miss the bar')
     sys.exit(misses > 0)
 

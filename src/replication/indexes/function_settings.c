@@ -23,7 +23,6 @@
 #include "catalog/pg_index.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
-#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "parser/scansup.h"
@@ -323,6 +322,22 @@ set_unprivileged(void *item)
 								 raft_may_begin_subtransaction() ? ERROR : WARNING, false);
 }
 
+/* Removes a string from a list and frees it.  Returns false if the list lacks it. */
+static bool
+remove_string(List **list, const char *string)
+{
+	foreach_ptr(char, element, *list)
+	{
+		if (strcmp(element, string) == 0)
+		{
+			*list = list_delete_ptr(*list, element);
+			pfree(element);
+			return true;
+		}
+	}
+	return false;
+}
+
 /*
  * Changes one setting as SET LOCAL would for a role without privileges, unless it has that value
  * already.  If the value is rejected, only logs a warning, once per setting and process.  A worker
@@ -330,38 +345,39 @@ set_unprivileged(void *item)
  * ask for.  An error of class 57, such as a query cancel, is rethrown.
  *
  * The end of a subtransaction visits all relations that the transaction has made, so a worker begins none
- * for a value that was accepted before.  Should that fail, it raises the error, but only once.
+ * for a value that it has accepted before.  Such a value can still fail, say if a text search configuration
+ * has been dropped.  Then the error is raised, but the value is forgotten, so the next attempt catches it.
  */
 static void
 set_value(const char *name, const char *value)
 {
-	static uint32 accepted[ACCEPTED_VALUES];	/* hashes of names and values */
-	static uint32 n_accepted = 0;
-	static bool has_failed = false;
+	static List *accepted = NIL;	/* of "name=value", the most recently used first */
 	const char *own = GetConfigOption(name, true, false);
 	const char *item[] = {name, value};
-	uint32		hash;
-	ErrorData  *error;
+	char	   *assignment;
+	ErrorData  *error = NULL;
+	MemoryContext context;
 
 	if (own != NULL && strcmp(own, value) == 0)
 		return;
-	hash = hash_combine(string_hash(name, strlen(name) + 1), string_hash(value, strlen(value) + 1));
-	for (uint32 i = 0; raft_is_worker() && !has_failed && i < Min(n_accepted, ACCEPTED_VALUES); i++)
-	{
-		if (accepted[i] != hash)
-			continue;
-		has_failed = true;
+	assignment = psprintf("%s=%s", name, value);
+	if (remove_string(&accepted, assignment))
 		set_unprivileged(item);
-		has_failed = false;
-		return;
-	}
-	error = raft_call_catching_if_allowed(set_unprivileged, item);
-	if (error == NULL)
-		accepted[n_accepted++ % ACCEPTED_VALUES] = hash;
-	else if (ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
-		ReThrowError(error);
 	else
+		error = raft_call_catching_if_allowed(set_unprivileged, item);
+	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
+		ReThrowError(error);
+	if (error != NULL)
 		report_refusal(name, error);
+	else if (raft_is_worker())
+	{
+		if (list_length(accepted) == ACCEPTED_VALUES)
+			(void) remove_string(&accepted, llast(accepted));
+		context = MemoryContextSwitchTo(TopMemoryContext);
+		accepted = lcons(pstrdup(assignment), accepted);
+		MemoryContextSwitchTo(context);
+	}
+	pfree(assignment);
 }
 
 /*

@@ -102,6 +102,28 @@ is( $cluster->value(
 	'the indexes that were filled before and after a failure have their rows');
 $app->value('DROP INDEX picky');
 
+# --- the maintenance worker ---
+
+# Waits until the follower's worker has done its tasks and exited, and returns the scans of pg_class.
+sub scans_after_maintenance
+{
+	$cluster->catch_up;
+	$cluster->becomes(
+		[$follower], q{SELECT NOT EXISTS (TABLE raft.maintenance) AND
+		NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance')},
+		't', 'the maintenance worker does its tasks');
+	return $cluster->value($follower, q{SELECT pg_stat_get_numscans('pg_class'::regclass)});
+}
+
+my $scans = scans_after_maintenance();
+$app->value('VACUUM event');
+cmp_ok(scans_after_maintenance() - $scans,
+	'<', 30, 'a follower repeats VACUUM of many tables without reading pg_class for each');
+is( $cluster->value(
+		$follower, q{SELECT count(*) FROM pg_class WHERE relname ~ '^event\d+$' AND relallvisible > 0}),
+	60,
+	'it has vacuumed all of them');
+
 # --- a snapshot ---
 
 cmp_ok(subtransactions($follower, 'SELECT raft_repair()'),

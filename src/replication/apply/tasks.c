@@ -43,6 +43,7 @@
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "util/threshold.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -56,6 +57,13 @@
  */
 #define RETRY_MS		2000
 #define RETRY_FACTOR	10
+
+/*
+ * Each VACUUM statement ends with vac_update_datfrozenxid(), which reads all of pg_class.  So if at
+ * least MIN_BATCH tables are due, one statement vacuums up to MAX_BATCH of them.
+ */
+#define MIN_BATCH		16
+#define MAX_BATCH		1024
 
 static RaftTime retry_at = 0;	/* when the failed tasks are due again */
 
@@ -151,25 +159,34 @@ add_unanalyzed(bool only_missing)
 /* --- one task --- */
 
 /*
- * Vacuums or analyzes the task's table, if it still exists.  It is named by OID, so that
- * ExecVacuum() does not go on to its partitions, which may have other owners.  VACUUM commits the
- * current transaction, and returns in a new one, so the statement must outlive that.
+ * Vacuums or analyzes the tables of these tasks of one kind, if they still exist.  They are named by OID, so
+ * that ExecVacuum() does not go on to their partitions, which may have other owners.  VACUUM commits the
+ * current transaction, and returns in a new one, so the statement must outlive that.  It becomes each
+ * table's owner by itself, in vacuum_rel().
  */
 static void
-execute_vacuum(const RaftTask *task)
+execute_vacuum(const List *tasks)
 {
+	RaftTaskKind kind = ((const RaftTask *) linitial(tasks))->kind;
 	MemoryContext context = MemoryContextSwitchTo(PortalContext);
 	VacuumStmt *statement = makeNode(VacuumStmt);
 
-	statement->rels = list_make1(makeVacuumRelation(NULL, task->object, NIL));
-	statement->is_vacuumcmd = task->kind != RAFT_TASK_ANALYZE;
-	if (task->kind == RAFT_TASK_FREEZE)
+	foreach_ptr(const RaftTask, task, tasks)
+		statement->rels = lappend(statement->rels, makeVacuumRelation(NULL, task->object, NIL));
+	statement->is_vacuumcmd = kind != RAFT_TASK_ANALYZE;
+	if (kind == RAFT_TASK_FREEZE)
 		statement->options = list_make1(makeDefElem("freeze", NULL, -1));
 	MemoryContextSwitchTo(context);
 
-	/* VACUUM marks no page all-visible until the applier's asynchronous commits are flushed. */
+	/*
+	 * VACUUM marks no page all-visible until the applier's asynchronous commits are flushed.  A commit
+	 * flushes only if it has an xid.
+	 */
 	if (statement->is_vacuumcmd)
+	{
+		(void) GetTopTransactionId();
 		ForceSyncCommit();
+	}
 	ExecVacuum(make_parsestate(NULL), statement, true);
 }
 
@@ -191,7 +208,7 @@ analyze_as_owner(const RaftTask *task)
 
 	/* Release our lock, so that we hold none while ANALYZE waits for its stronger one. */
 	relation_close(table, AccessShareLock);
-	execute_vacuum(task);
+	execute_vacuum(list_make1(unconstify(RaftTask *, task)));
 	raft_become_self(&self);
 	PopActiveSnapshot();
 }
@@ -228,7 +245,7 @@ execute(const void *arg, const ErrorData *unused)
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	raft_task_delete(task);
+	raft_task_delete(task, false);
 	if (task->kind == RAFT_TASK_REINDEX)
 		raft_index_rebuild(task->object, task->has_failed);
 	else if (task->kind == RAFT_TASK_REFRESH)
@@ -238,7 +255,7 @@ execute(const void *arg, const ErrorData *unused)
 	else if (!OidIsValid(task->object))
 		add_unanalyzed(task->kind == RAFT_TASK_ANALYZE_MISSING);
 	else
-		execute_vacuum(task);	/* vacuum_rel() becomes the table's owner by itself */
+		execute_vacuum(list_make1(unconstify(RaftTask *, task)));
 	raft_session_discard();
 	raft_session_commit();
 }
@@ -253,7 +270,7 @@ record_failure(const void *arg, const ErrorData *error)
 	if (has_yielded && task->kind > RAFT_TASK_VACUUM)
 		return;					/* the abort has brought its rows back */
 	raft_session_begin();
-	raft_task_delete(task);
+	raft_task_delete(task, false);
 	if (has_yielded || task->kind == RAFT_TASK_REINDEX)
 		raft_task_add(task->kind, task->object, has_yielded ? NULL : raft_index_error_text(error));
 	if (!has_yielded && !task->has_failed)
@@ -265,28 +282,82 @@ record_failure(const void *arg, const ErrorData *error)
 }
 
 /*
- * Tries a task once, and returns true if it has succeeded.  PostgreSQL cancels VACUUM and ANALYZE,
+ * Runs a step for a task, and returns its error or NULL.  PostgreSQL cancels VACUUM and ANALYZE,
  * like autovacuum's, if they block any process.  REINDEX would lose too much work by that.
  */
-static bool
-try_task(RaftGroup *group, const RaftTask *task)
+static const ErrorData *
+attempt_task(RaftGroup *group, const RaftTask *task, RaftMaintenanceStep step, const void *arg)
 {
-	MemoryContext context = raft_context_enter("raft_pg task");
-	RaftTime	start = raft_now();
 	const ErrorData *error;
 
 	pgstat_report_activity(STATE_RUNNING, raft_task_name(task->kind));
 	raft_yield_like_autovacuum(task->kind < RAFT_TASK_REINDEX);
 	DefaultXactReadOnly = true; /* keeps users' functions from writing, even by setval() */
-	error = raft_job_attempt(group, JOB_OF(task), execute, task, NULL);
+	error = raft_job_attempt(group, JOB_OF(task), step, arg, NULL);
 	DefaultXactReadOnly = false;
 	raft_yield_like_autovacuum(false);
+	return error;
+}
+
+/* Tries a task once, and returns true if it has succeeded. */
+static bool
+try_task(RaftGroup *group, const RaftTask *task)
+{
+	MemoryContext context = raft_context_enter("raft_pg task");
+	RaftTime	start = raft_now();
+	const ErrorData *error = attempt_task(group, task, execute, task);
+
 	if (error != NULL)
 		(void) raft_maintenance_attempt(record_failure, task, error);
 	if (error != NULL && task->kind == RAFT_TASK_REINDEX && !raft_error_is_yield(error))
 		retry_at = Max(retry_at, raft_deadline_in(RETRY_MS)) + (raft_now() - start) * RETRY_FACTOR;
 	raft_context_leave(context);
 	return error == NULL;
+}
+
+/* --- many tables at once --- */
+
+/* Vacuums the tables of a List of tasks, and then deletes the rows that the tasks had before. */
+static void
+execute_batch(const void *tasks, const ErrorData *unused)
+{
+	SetCurrentStatementStartTimestamp();
+	raft_session_begin();
+	execute_vacuum(tasks);
+	foreach_ptr(const RaftTask, task, (const List *) tasks)
+		raft_task_delete(task, true);
+	raft_session_discard();
+	raft_session_commit();
+}
+
+/*
+ * Vacuums the tables of the tasks from number "first" on in one statement, if they are many.  Returns how many tasks it has
+ * considered, and sets *is_done if these are now done.
+ *
+ * An error does not tell us which table is to blame, so the caller then tries the tasks one by one.  As a
+ * job, the batch has no object, or a blocked batch would defer an innocent table.
+ */
+static int
+try_batch(RaftGroup *group, const List *tasks, int first, bool *is_done)
+{
+	MemoryContext context = raft_context_enter("raft_pg task");
+	RaftTask	all = {.kind = ((const RaftTask *) list_nth(tasks, first))->kind};
+	List	   *batch = NIL;
+	int			n;
+
+	for (int i = first; all.kind <= RAFT_TASK_VACUUM && i < Min(list_length(tasks), first + MAX_BATCH); i++)
+	{
+		RaftTask   *task = list_nth(tasks, i);
+
+		if (task->kind != all.kind || raft_job_delay(JOB_OF(task)) > 0)
+			break;
+		batch = lappend(batch, task);
+	}
+	n = Max(list_length(batch), 1);
+	*is_done = raft_reaches(n, MIN_BATCH) && raft_job_delay(JOB_OF(&all)) == 0 &&
+		attempt_task(group, &all, execute_batch, batch) == NULL;
+	raft_context_leave(context);
+	return n;
 }
 
 /* --- all tasks --- */
@@ -326,17 +397,25 @@ raft_tasks_run(RaftGroup *group)
 	bool		has_failed = false;
 	List	   *due = due_tasks(&has_failed);
 	long		timeout = has_failed ? raft_remaining_ms(retry_at) : -1;
+	int			batch_end = 0;
 
-	foreach_ptr(const RaftTask, task, due)
+	for (int i = 0; i < list_length(due); i++)
 	{
+		const RaftTask *task = list_nth(due, i);
 		long		delay = raft_job_delay(JOB_OF(task));
-		bool		is_done;
+		bool		is_done = false;
 
 		timeout = raft_shorter_timeout(timeout, delay > 0 ? delay : YIELD_MS);
 		if (delay > 0)
 			continue;
 		(void) raft_builder_run(group); /* writers may be waiting for an unbuilt index */
-		if ((is_done = try_task(group, task)))
+		if (i >= batch_end)
+			batch_end = i + try_batch(group, due, i, &is_done);
+		if (is_done)
+			i = batch_end - 1;
+		else
+			is_done = try_task(group, task);
+		if (is_done)
 			timeout = 0;
 
 		/* Let new requests for VACUUM and ANALYZE go before the next long rebuild. */

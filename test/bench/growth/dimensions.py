@@ -6,6 +6,7 @@ are repeated, so that their cost is well above the clock's resolution.
 """
 
 import contextlib
+import functools
 import signal
 import subprocess
 import time
@@ -48,11 +49,15 @@ def dump(system, size, restore='cat'):
                    shell=True, executable='bash', check=True)
 
 
-def dump_and_restore(system, size):
-    system.spare.create()
+def copy_roles(system):
     subprocess.run(f"pg_dumpall -r -d '{system.leader.conninfo()}' | grep -v 'ROLE postgres' |"
                    f"psql -Xq '{system.spare.conninfo('postgres')}' -c 'CREATE DATABASE app' -f -",
                    shell=True, check=True)
+
+
+def dump_and_restore(system, size):
+    system.spare.create()
+    copy_roles(system)
     restoring = dump(system, size, f"psql -Xq -v ON_ERROR_STOP=1 '{system.spare.conninfo()}'")
     next(restoring)
     yield system.leader, system.spare
@@ -61,9 +66,9 @@ def dump_and_restore(system, size):
     system.spare.remove()
 
 
-def repair(system, size):
+def repair(system, size, dbname='app'):
     yield
-    system.follower.sql(f"SELECT raft_repair('{system.leader.name}')")
+    system.follower.sql(f"SELECT raft_repair('{system.leader.name}')", dbname=dbname)
 
 
 def failover(system, size):
@@ -81,7 +86,7 @@ class Dimension:
     settings = {}
     operations = {}
     common = {
-        'a commit of one row': statements(each(1000, 'INSERT INTO note DEFAULT VALUES')),
+        'a commit of one row': statements(each(3000, 'INSERT INTO note DEFAULT VALUES')),
         'raft_check()': beside(statements(['SELECT count(*) FROM raft_check()']),
                                statements(['SELECT sum(pg_relation_size(oid)) FROM pg_class'])),
         'a snapshot': beside(repair, dump_and_restore),
@@ -123,6 +128,7 @@ class Tables(Dimension):
         'a migration of a quarter': statements(
             lambda size: ['BEGIN', *(f'ALTER TABLE s{i // 100}.t{i} ADD e{size} int DEFAULT 0'
                                      for i in range(1, size // 4 + 1)), 'COMMIT']),
+        'VACUUM ANALYZE': statements(['VACUUM ANALYZE']),
         'adoption': beside(adoption, dump),
         'raft_verify()': beside(statements(["SELECT count(*) FROM raft_verify('30 min')"]), dump),
     }
@@ -162,8 +168,16 @@ def logins(system, size):
         system.sql('SELECT 1', user='user1')
 
 
+def dump_and_restore_roles(system, size):
+    system.spare.create()
+    yield system.leader, system.spare
+    copy_roles(system)
+    yield
+    system.spare.remove()
+
+
 def role_changes(**options):
-    return statements(each(30, 'CREATE ROLE late&', 'GRANT late& TO service', 'DROP ROLE late&'), **options)
+    return statements(each(500, 'CREATE ROLE late&', 'GRANT late& TO service', 'DROP ROLE late&'), **options)
 
 
 class Roles(Dimension):
@@ -175,6 +189,7 @@ class Roles(Dimension):
         'the same in another database': role_changes(),
         'the same with CREATEROLE': role_changes(user='manager'),
         'a login': logins,
+        'a snapshot of the roles': beside(functools.partial(repair, dbname='postgres'), dump_and_restore_roles),
     }
 
     def grow(self, system, old, new):
@@ -188,8 +203,8 @@ class Grantees(Dimension):
     setup = ['CREATE SCHEMA shared', 'CREATE ROLE late', *each(50, 'CREATE TABLE shared.t& (id int)')]
     grant = 'GRANT SELECT ON ALL TABLES IN SCHEMA shared TO '
     operations = {
-        'GRANT and REVOKE': statements(each(5, grant + 'late', 'REVOKE ALL ON ALL TABLES IN SCHEMA shared FROM late')),
-        'GRANT and DROP OWNED': statements(each(5, grant + 'late', 'DROP OWNED BY late')),
+        'GRANT and REVOKE': statements(each(20, grant + 'late', 'REVOKE ALL ON ALL TABLES IN SCHEMA shared FROM late')),
+        'GRANT and DROP OWNED': statements(each(20, grant + 'late', 'DROP OWNED BY late')),
     }
 
     def grow(self, system, old, new):
@@ -268,7 +283,8 @@ def commits(kind):
 class OldSnapshot(Dimension):
     """commits since a snapshot"""
     largest = 100000
-    settings = {'wal_level': 'logical', 'max_prepared_transactions': 10, 'raft_pg.replication_roles': 'consumer'}
+    settings = {'wal_level': 'logical', 'max_prepared_transactions': 10, 'raft_pg.replication_roles': 'consumer',
+                'hot_standby_feedback': 'on'}
     # The trigger keeps a group's subscription from applying several transactions as one.
     setup = ['CREATE ROLE consumer LOGIN REPLICATION', 'GRANT ALL ON note, note_id_seq TO consumer',
              'CREATE TABLE news (id int PRIMARY KEY)',

@@ -45,12 +45,12 @@ def wait_for(what, condition):
 
 
 class Server:
-    """One server.  The cost of our own questions in the session "monitor" is not counted."""
+    """One server.  The cost of our own questions in the sessions "monitors" is not counted."""
 
     def __init__(self, name, port, settings):
         self.name, self.port, self.settings = name, port, {**SETTINGS, 'port': port, **settings}
-        self.postmaster = self.monitor = None
-        self.lock = threading.Lock()
+        self.postmaster = None
+        self.monitors = {}
 
     def create(self, original=None, *options):
         """Makes an empty server, or else a base backup of the original."""
@@ -97,22 +97,21 @@ class Server:
             cursor.execute(statement)
         return cursor.fetchone()[0] if cursor.description and cursor.rowcount else None
 
-    def ask(self, query):
-        """Like sql(), but in the session that is not counted."""
-        with self.lock:
-            if self.monitor:
-                with contextlib.suppress(psycopg2.OperationalError, psycopg2.InterfaceError):
-                    return self.execute(self.monitor, [query])
-            self.monitor = self.connect()  # a failover or a restart has ended the last one
-            return self.execute(self.monitor, [query])
+    def ask(self, query, purpose='waiting'):
+        """Like sql(), but in a session that is not counted.  Each thread needs a purpose of its own."""
+        if purpose in self.monitors:
+            with contextlib.suppress(psycopg2.OperationalError, psycopg2.InterfaceError):
+                return self.execute(self.monitors[purpose], [query])
+        self.monitors[purpose] = self.connect()  # a failover or a restart has ended the last one
+        return self.execute(self.monitors[purpose], [query])
 
     def read_processes(self, file):
         """Yields the contents of a file in /proc for each of the server's processes."""
         with contextlib.suppress(psutil.Error, psycopg2.Error, AttributeError):
-            ours = self.monitor and not self.monitor.closed and self.monitor.get_backend_pid()
+            ours = [monitor.get_backend_pid() for monitor in list(self.monitors.values()) if not monitor.closed]
             for process in [self.postmaster, *self.postmaster.children()]:
                 with contextlib.suppress(OSError):
-                    if process.pid != ours:
+                    if process.pid not in ours:
                         yield Path(f'/proc/{process.pid}/{file}').read_text()
 
     def processor_time(self):
@@ -131,7 +130,7 @@ class Server:
 
     def locks(self):
         with contextlib.suppress(psycopg2.Error):
-            return self.ask('SELECT count(*) FROM pg_locks')
+            return self.ask('SELECT count(*) FROM pg_locks', 'sampling')
         return 0
 
     def wal_position(self):
@@ -151,20 +150,24 @@ class Meter:
                        'memory': server.private_memory(), 'time': server.processor_time()}
         self.peak = dict(self.before)
         self.done = threading.Event()
-        self.thread = threading.Thread(target=self.sample, daemon=True)
-        self.thread.start()
+        self.threads = [threading.Thread(target=self.sample, args=cost, daemon=True)
+                        for cost in (('memory', server.private_memory), ('locks', server.locks))]
+        for thread in self.threads:
+            thread.start()
 
-    def sample(self):
+    def sample(self, name, read):
         pause = 0.01
-        while not self.done.wait(pause):
+        is_last = False
+        while not is_last:
+            is_last = self.done.wait(pause)
             begin = time.monotonic()
-            self.peak['memory'] = max(self.peak['memory'], self.server.private_memory())
-            self.peak['locks'] = max(self.peak['locks'], self.server.locks())
+            self.peak[name] = max(self.peak[name], read())
             pause = min(0.02 + 10 * (time.monotonic() - begin), 2)
 
     def finish(self):
         self.done.set()
-        self.thread.join()
+        for thread in self.threads:
+            thread.join()
         self.peak.update(time=self.server.processor_time(), wal=self.server.wal_position())
         if self.server.postmaster is not self.postmaster:
             self.before.update(time=0, memory=0)  # it has been restarted
@@ -271,11 +274,14 @@ class Group(System):
             wait_for(f'database {name}', lambda: server.sql("SELECT raft_barrier('1 min')", dbname=name))
 
     def settle(self):
-        """Waits until the followers have applied everything, and built their indexes."""
-        query = """SELECT raft_barrier('30 min') > 0 AND NOT EXISTS (SELECT FROM raft.indexes WHERE is_unbuilt)"""
+        """Waits until the followers have applied everything, and done the maintenance that follows."""
+        query = """SELECT raft_barrier('30 min') > 0 AND NOT EXISTS (TABLE raft.maintenance)
+            AND NOT EXISTS (SELECT FROM raft.indexes WHERE is_unbuilt)"""
         for server in self.servers:
             if server.postmaster:
                 wait_for(f'node {server.name}', lambda: server.ask(query))
+        if not self.leader.ask('SELECT raft_is_leader()'):
+            self.find_leader()  # a repaired server gives way to one that can serve a slot
 
     def fail_over(self, how):
         self.leader.stop(how)

@@ -323,21 +323,38 @@ begin_transfer(RaftNode *node, RaftNodeId peer)
 }
 
 /*
+ * Returns true if this interim leader's priority may be low only because the other groups are electing
+ * their leaders here.  A node that campaigns has no quorum and may lack entries, and then it has its first
+ * entry to apply.  Among many groups, one often needs a second attempt, because a voter has heard the failed
+ * leader a moment longer.  So we allow one idle heartbeat interval from the last campaign on.
+ */
+static bool
+awaits_own_elections(RaftNode *node)
+{
+	node->campaigned_at = Max(node->campaigned_at, node->established_at);
+	foreach_group(other)
+	{
+		if (other->state == RAFT_GROUP_RUNNING && raft_group_role(other) == RAFT_PRECANDIDATE)
+			node->campaigned_at = node->now;
+	}
+	return node->now < node->campaigned_at + raft_idle_heartbeat_interval() &&
+		(node->priority < node->lasting_priority || raft_priority_is_avoided(node->priority));
+}
+
+/*
  * Returns true if the main group's interim leader should not yet settle for a server with this
  * priority, because the leadership would probably move again.
  *
  * A server with a higher raft_pg.priority may need a moment to catch up, or to hear from the other
  * groups' new leaders.  We wait for it only half as long as those wait for us.  A peer that has not
- * answered may be the failed leader, so it gets just one heartbeat interval.  So does this server if
- * it has work left, or more if it has many groups: that is usually only their new leaders' first entries.
+ * answered may be the failed leader, so it gets just one heartbeat interval.
  */
 static bool
 awaits_better(RaftNode *node, uint64 priority)
 {
 	RaftTime	heartbeats = (node->now - node->established_at) / 1000 / raft_heartbeat_interval_ms;
 	int			configured = raft_configured_priority(priority);
-	bool		awaits = raft_priority > configured || raft_priority_is_avoided(priority) ||
-		(node->now < node->established_at + raft_idle_heartbeat_interval() && node->priority < node->lasting_priority);
+	bool		awaits = awaits_own_elections(node) || raft_priority > configured || raft_priority_is_avoided(priority);
 
 	for (uint32 i = 0; i < node->published.n_peers; i++)
 	{

@@ -185,7 +185,7 @@ raft_next_row_state(const RaftReconcilerPass *pass, const RaftDatabase *database
 			if (database->members.is_safe)
 				return RAFT_DATABASE_READY;
 			if (!database->has_node)
-				(void) raft_count_copies(pass, database, RAFT_MEMBER_WITNESS); /* just to wake them */
+				(void) raft_count_copies(pass, database, RAFT_MEMBER_WITNESS);	/* just to wake them */
 			break;
 		case RAFT_DATABASE_READY:
 			if (raft_statement_is_waiting(database, RAFT_DATABASE_DROPPING))

@@ -50,7 +50,7 @@ extern void raft_write_database_row(const RaftReconcilerPass *pass, const RaftDa
  * Returns how many other members with one of these flags may still run a node of the database,
  * because they say so or cannot be asked.  The question also wakes their reconcilers.
  */
-extern int raft_count_copies(const RaftReconcilerPass *pass, const RaftDatabase *database, uint8 flags);
+extern int	raft_count_copies(const RaftReconcilerPass *pass, const RaftDatabase *database, uint8 flags);
 
 /* Returns true if the other servers' copies of a database are too few to elect a leader. */
 extern bool raft_others_have_dropped(const RaftReconcilerPass *pass, const RaftDatabase *database);

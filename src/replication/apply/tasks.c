@@ -179,8 +179,8 @@ execute_vacuum(const List *tasks)
 	MemoryContextSwitchTo(context);
 
 	/*
-	 * VACUUM marks no page all-visible until the applier's asynchronous commits are flushed.  A commit
-	 * flushes only if it has an xid.
+	 * VACUUM marks no page all-visible until the applier's asynchronous commits are flushed.  A
+	 * commit flushes only if it has an xid.
 	 */
 	if (statement->is_vacuumcmd)
 	{

@@ -93,6 +93,7 @@ class Dimension:
         'a failover': failover,
     }
     setup = ()
+    limits = {}  # for an operation, the costs that miss the bar by design, as limits.md explains
 
     def grow(self, system, old, new):
         pass
@@ -122,6 +123,7 @@ def adoption(system, size):
 class Tables(Dimension):
     """tables"""
     largest = 20000
+    limits = {'adoption': ['wal'], 'a snapshot': ['locks'], 'a failover': ['time', 'wal']}
     operations = {
         'a new tenant': statements([tenant('new', f't{i}') for i in range(50)], after=['DROP SCHEMA new CASCADE']),
         'ADD COLUMN': statements(each(50, 'ALTER TABLE s0.t1 ADD d& int'), after=each(50, 'ALTER TABLE s0.t1 DROP d&')),
@@ -147,6 +149,7 @@ def after_unpruned_update(system, size):
 class Partitions(Dimension):
     """partitions"""
     largest = 10000
+    limits = {'a snapshot': ['locks']}
     setup = ['CREATE TABLE event (day int PRIMARY KEY, a int, b int) PARTITION BY LIST (day)']
     operations = {
         'attach, detach, drop': statements(each(

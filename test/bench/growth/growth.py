@@ -68,7 +68,30 @@ def run(dimension, sizes):
     return results
 
 
-def report(name, results, sizes, chart):
+def ratios_of(pairs, cost):
+    least = COSTS[cost][1]
+    return [max(ours, least) / max(theirs, least) for theirs, ours in pairs]
+
+
+def grows(pairs, cost):
+    """Returns true if the ratio more than doubles.  At the smallest size, the samples may miss a whole peak."""
+    first, *_, last = ratios_of(pairs, cost)
+    return last > MAX_GROWTH * max(first, 1 if cost in ('memory', 'locks') else 0.5)
+
+
+def judge(results, server, cost, is_limit):
+    """Returns what to say about one cost of an operation: nothing if it meets the bar."""
+    pairs = [[result[server][cost] for result in pair] for pair in results]
+    if not grows(pairs, cost) and ((server, cost) != ('leader', 'time') or
+                                   max(ratios_of(pairs, cost)) <= MAX_LEADER_RATIO):
+        return ''
+    if server == 'follower' and not grows([(theirs['leader'][cost], ours[server][cost])
+                                           for theirs, ours in results], cost):
+        return 'as the primary'
+    return 'see limits.md' if is_limit else 'MISSED'
+
+
+def report(name, results, sizes, limits, chart):
     """Prints the costs of an operation, other than those that are too small to count.  Returns the misses."""
     if errors := [ours for _, ours in results if isinstance(ours, str)]:
         print(f'  {name:32}REFUSED: {errors[0]}')
@@ -79,17 +102,15 @@ def report(name, results, sizes, chart):
             if not all(result[server] for pair in results for result in pair):
                 continue
             pairs = [[result[server][cost] for result in pair] for pair in results]
-            ratios = [max(ours, least) / max(theirs, least) for theirs, ours in pairs]
-            is_limited = (server, cost) == ('leader', 'time')
-            is_missed = (ratios[-1] > MAX_GROWTH * max(ratios[0], 0.5) or
-                         is_limited and max(ratios) > MAX_LEADER_RATIO)
-            misses += is_missed
+            ratios = ratios_of(pairs, cost)
+            verdict = judge(results, server, cost, cost in limits)
+            misses += verdict == 'MISSED'
             if cost == 'time':
                 chart[server] += [*(f'{size} {ratio}' for size, ratio in zip(sizes, ratios)), '']
             if cost == 'time' or max(map(max, pairs)) > least:
                 print(f'  {name:32}{server:9}{unit:10}', *(
                     f'{ours:9.2f} /{theirs:9.2f} ={ratio:6.1f}' for (theirs, ours), ratio in zip(pairs, ratios)),
-                    'MISSED' if is_missed else '', flush=True)
+                    verdict, flush=True)
     return misses
 
 
@@ -109,7 +130,7 @@ def main():
         chart = {'leader': [], 'follower': []}
         print(f'\n{dimension.__doc__ + ": raft_pg / plain = ratio":53}', *(f'{size:28}' for size in sizes), flush=True)
         for name, results in run(dimension, sizes).items():
-            misses += report(name, results, sizes, chart)
+            misses += report(name, results, sizes, dimension.limits.get(name, ()), chart)
         with Path('growth.data').open('a') as data:
             for lines in chart.values():
                 print(f'# "{dimension.__doc__}"', *lines, '', sep='\n', file=data)

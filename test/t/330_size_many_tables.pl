@@ -78,7 +78,7 @@ $cluster->catch_up;
 $stop->set('committed', 'wait');
 $app->value('UPDATE event1 SET b = 0');
 $stop->wait_reached('committed');
-$app->value("UPDATE event$_ SET b = day") foreach @days;
+$app->value("UPDATE event$_ SET b = -day") foreach @days;
 $stop->set('committing', 'wait');
 $stop->clear('committed');
 cmp_ok(locks_at($follower, 'committing', 'r'),

@@ -102,6 +102,17 @@ is( $cluster->value(
 	'the indexes that were filled before and after a failure have their rows');
 $app->value('DROP INDEX picky');
 
+# An empty B-tree gets no subtransaction at all.
+$app->value('CREATE TABLE blank (n int)');
+$cluster->catch_up;
+$stop->set('index_filling', 'error');
+$app->value('CREATE INDEX ON blank (n)');
+my $errors = sub { join "\n", slurp_file($cluster->node($follower)->logfile) =~ /ERROR: .*/g };
+$cluster->wait_until('the error', sub { $errors->() =~ /index_filling|assertion/ });
+$stop->clear('index_filling');
+$cluster->catch_up;
+unlike($errors->(), qr/assertion/, 'an applier can try again after an error in an empty index');
+
 # --- the maintenance worker ---
 
 # Waits until the follower's worker has done its tasks and exited, and returns the scans of pg_class.

@@ -38,6 +38,7 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catch_errors.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
@@ -256,11 +257,21 @@ build(void *arg)
 	index_close(index, RowExclusiveLock);
 	CommandCounterIncrement();
 	raft_watchdog_start(task->limit_ms);
-	raft_index_become_owner(task->table, task->index, &self);
-	PushActiveSnapshot(GetTransactionSnapshot());	/* the index's functions may run queries */
-	raft_index_fill(task->table, task->index, is_strict);
-	PopActiveSnapshot();
-	raft_become_self(&self);
+	PG_TRY();
+	{
+		raft_index_become_owner(task->table, task->index, &self);
+		PushActiveSnapshot(GetTransactionSnapshot());	/* the index's functions may run queries */
+		raft_injection_point("index_filling");
+		raft_index_fill(task->table, task->index, is_strict);
+		PopActiveSnapshot();
+		raft_become_self(&self);
+	}
+	PG_CATCH();
+	{
+		(void) raft_watchdog_disarm();
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
 	raft_watchdog_stop();
 }
 
@@ -292,7 +303,6 @@ try_build(Relation table, Oid index, int limit_ms, bool can_wait)
 {
 	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms, false});
 
-	(void) raft_watchdog_disarm();
 	if (error != NULL && (!can_wait || ShutdownRequestPending))
 		ReThrowError(error);
 	if (error != NULL)
@@ -403,7 +413,6 @@ raft_index_fill_ahead(Relation table, Relation index, bool is_urgent)
 	}
 	PG_FINALLY();
 	{
-		(void) raft_watchdog_disarm();
 		if (counts)
 			(void) raft_index_spend(raft_now() - start);
 	}

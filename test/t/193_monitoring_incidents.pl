@@ -80,7 +80,7 @@ sub install_locale
 
 SKIP:
 {
-	skip 'there is no locale to copy', 1 if !-d '/usr/lib/locale/C.utf8';
+	skip 'there is no locale to copy', 4 if !-d '/usr/lib/locale/C.utf8';
 
 	install_locale('listed.utf8', $leader, $ahead);
 	finds(
@@ -94,6 +94,10 @@ SKIP:
 		$leader,
 		qr/\A\|$ahead\|warning\|missing locale\|hidden.utf8\|.*\z/,
 		'a locale that only a collation names is reported');
+	$cluster->define('CREATE TABLE word (spelling text)');
+	$cluster->execute($leader, 'CREATE INDEX ON word (spelling COLLATE own)');
+	ok($cluster->catch_up, 'an index whose locale is missing does not stop the applier');
+	$cluster->define('DROP TABLE word');
 	install_locale('hidden.utf8', $ahead);
 	finds($leader, qr/\A\z/, 'a locale that all members have is not reported');
 }

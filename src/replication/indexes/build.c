@@ -25,6 +25,7 @@
 #include "catalog/catalog.h"
 #include "catalog/index.h"
 #include "catalog/pg_am.h"
+#include "catalog/pg_collation.h"
 #include "catalog/storage.h"
 #include "commands/progress.h"
 #include "nodes/makefuncs.h"
@@ -362,7 +363,8 @@ time_limit(Relation table, Relation index, bool *counts)
 
 /*
  * Returns true if the build of an index runs nobody's code but PostgreSQL's, and reads no row, so that it
- * needs no subtransaction.  raft_btree_initialize() calls only the "equalimage" support functions.
+ * needs no subtransaction.  raft_btree_initialize() calls only the "equalimage" support functions.  These
+ * may load the locale of a collation, which this server might not have.
  */
 static bool
 is_trivial(Relation table, Relation index)
@@ -370,7 +372,12 @@ is_trivial(Relation table, Relation index)
 	bool		result = is_empty_btree(table, index);
 
 	for (int key = 1; result && key <= IndexRelationGetNumberOfKeyAttributes(index); key++)
-		result = index_getprocid(index, key, BTEQUALIMAGE_PROC) < FirstNormalObjectId;
+	{
+		Oid			collation = index->rd_indcollation[key - 1];
+
+		result = index_getprocid(index, key, BTEQUALIMAGE_PROC) < FirstNormalObjectId &&
+			(!OidIsValid(collation) || collation == DEFAULT_COLLATION_OID || collation == C_COLLATION_OID);
+	}
 	return result;
 }
 

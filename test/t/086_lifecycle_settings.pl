@@ -1,6 +1,6 @@
 # Settings: contradictory values are adjusted with a warning; the size of shared memory is as
 # documented; a group that the settings leave no room for fails with an error that says
-# why; there is a warning about fsync = off.
+# why; there are warnings about fsync = off and about a low limit on processes.
 
 use strict;
 use warnings;
@@ -92,5 +92,24 @@ $node->append_conf('postgresql.conf', 'raft_pg.max_members = 3');
 $node->restart;
 ok($cluster->wait_state('a', state => 'running'),
 	'a group of three runs again with raft_pg.max_members = 3');
+
+# --- processes ---
+
+# Returns what the server logs under a limit on processes.  In single-user mode, it needs only one.
+sub log_with_limit
+{
+	my ($limit) = @_;
+	my @server = ('postgres', '--single', '-D', $node->data_dir, 'template1');
+
+	IPC::Run::run([ 'prlimit', "--nproc=$limit:", @server ], \'', \my $output, \my $log);
+	return $log;
+}
+
+$node->stop;
+like(
+	log_with_limit(23),
+	qr/WARNING: .*too few processes.*\n.*4 groups need about 24 processes .* the limit is 23/,
+	'the server warns if the operating system allows too few processes for raft_pg.max_groups');
+unlike(log_with_limit(24), qr/too few processes|FATAL/, 'a sufficient limit causes no warning');
 
 done_testing();

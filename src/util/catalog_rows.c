@@ -25,7 +25,7 @@
 #include "utils/syscache.h"
 
 List *
-raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
+raft_catalog_scan_first(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot, int limit)
 {
 	Relation	relation = table_open(catalog, AccessShareLock);
 	bool		by_index = n_keys > 0 && OidIsValid(index);
@@ -33,11 +33,17 @@ raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot sna
 	List	   *rows = NIL;
 	HeapTuple	row;
 
-	while (HeapTupleIsValid(row = systable_getnext(scan)))
+	while (list_length(rows) < limit && HeapTupleIsValid(row = systable_getnext(scan)))
 		rows = lappend(rows, heap_copytuple(row));
 	systable_endscan(scan);
 	table_close(relation, AccessShareLock);
 	return rows;
+}
+
+List *
+raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
+{
+	return raft_catalog_scan_first(catalog, index, keys, n_keys, snapshot, PG_INT32_MAX);
 }
 
 List *

@@ -34,6 +34,10 @@ extern bool raft_try_lock_shared_object(Oid catalog, Oid object, uint16 sub_id, 
  */
 extern List *raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot);
 
+/* Is like raft_catalog_scan(), but stops after "limit" rows. */
+extern List *raft_catalog_scan_first(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot,
+									 int limit);
+
 /*
  * Returns a list of copies (HeapTuple) of the catalog's rows that have the OID "value" in
  * "column", which must be the first column of the index.  If "index" is InvalidOid, returns all

@@ -57,6 +57,14 @@ is( $cluster->value(
 	'a follower keeps the rows of pg_shdepend for the other grantees');
 like(everywhere($rights), qr/^\w{32}$/, 'all nodes have the same privileges after these changes');
 
+my $reads = q{SELECT pg_stat_get_tuples_returned('pg_shdepend_depender_index'::regclass)};
+my $read  = $cluster->value($follower, $reads);
+$cluster->value($follower, 'SELECT raft_repair()');
+$cluster->wait_until('the statistics', sub { $cluster->value($follower, $reads) > $read + 100 });
+cmp_ok($cluster->value($follower, $reads) - $read,
+	'<', 5000, 'a snapshot does not compare each grantee with each other');
+like(everywhere($rights), qr/^\w{32}$/, 'it leaves the same privileges');
+
 logged("SELECT lo_create(7); GRANT SELECT ON LARGE OBJECT 7 TO $grantees",
 	'GRANT SELECT ON LARGE OBJECT 7 TO r101; REVOKE SELECT ON LARGE OBJECT 7 FROM r1, r2');
 is( everywhere(

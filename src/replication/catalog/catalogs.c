@@ -394,7 +394,7 @@ raft_catalog_row_object(const RaftCatalog *catalog, HeapTuple row)
 }
 
 List *
-raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot)
+raft_catalog_find_first(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot, int limit)
 {
 	ScanKeyData keys[INDEX_MAX_KEYS];
 
@@ -406,7 +406,13 @@ raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot)
 		keys[i].sk_argument = raft_row_value(catalog, key, keys[i].sk_attno, &isnull);
 		raft_assert(!isnull);
 	}
-	return raft_catalog_scan(catalog->oid, catalog->index, keys, catalog->n_keys, snapshot);
+	return raft_catalog_scan_first(catalog->oid, catalog->index, keys, catalog->n_keys, snapshot, limit);
+}
+
+List *
+raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot)
+{
+	return raft_catalog_find_first(catalog, key, snapshot, PG_INT32_MAX);
 }
 
 void

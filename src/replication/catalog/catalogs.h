@@ -92,6 +92,9 @@ extern HeapTuple raft_row_replace(const RaftCatalog *catalog, HeapTuple row, int
  */
 extern List *raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot);
 
+/* Is like raft_catalog_find(), but stops after "limit" rows. */
+extern List *raft_catalog_find_first(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot, int limit);
+
 /*
  * Deletes all rows whose column number "column" contains the OID "value" from a catalog, on this
  * node only, as for pg_statistic_ext_data.  "index" is the OID of an index of that catalog

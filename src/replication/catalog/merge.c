@@ -53,6 +53,13 @@
 #define EXPORT_BYTES		(64 * 1024)
 
 /*
+ * If more of our rows than this have the same key, we replace them all, since to compare each with each
+ * received row would be quadratic.  That happens only in pg_depend and pg_shdepend, which has a row for each
+ * grantee of a table.
+ */
+#define MAX_SAME_KEY	16
+
+/*
  * The exported catalogs are a series of records ("items").  This is the first byte of each item,
  * which says what follows.
  */
@@ -476,6 +483,7 @@ receive_row(RaftMerge *merge, StringInfo in)
 {
 	int			begin = in->cursor;
 	RaftRow    *row = raft_row_receive(in);
+	List	   *candidates;
 
 	check_bytes(list_member_ptr(merge->catalogs, row->catalog));
 	while (linitial(merge->catalogs) != row->catalog)
@@ -485,7 +493,8 @@ receive_row(RaftMerge *merge, StringInfo in)
 	 * Look for an equal row of this node that has not been matched with an earlier received row.
 	 * There can be several, since pg_depend can contain duplicates.
 	 */
-	foreach_tuple(old, raft_catalog_find(row->catalog, row->tuple, merge->snapshot))
+	candidates = raft_catalog_find_first(row->catalog, row->tuple, merge->snapshot, raft_threshold(MAX_SAME_KEY) + 1);
+	foreach_tuple(old, raft_exceeds(list_length(candidates), MAX_SAME_KEY) ? NIL : candidates)
 	{
 		int			number = row_number(old);
 		bool		stays = !bms_is_member(number, merge->staying) && can_stay(merge, old, row);

@@ -225,11 +225,14 @@ match_names(const Applying *applying, const List *records)
 		const char *name = record->name;
 		Oid			role;
 		Oid			other;
+		MemoryContext context;
 
 		if (name[0] == '\0' || IsReservedName(name) || is_member_role(applying, name))
 			continue;
+		context = raft_context_enter("raft_pg role");
 		role = raft_role_find_or_reserve(record->value);
 		other = get_role_oid(name, true);
+		raft_context_leave(context);
 		if (OidIsValid(other) && other != role &&
 			(raft_role_is_listed(name, NULL) || raft_role_is_marked(other)))
 		{
@@ -264,7 +267,7 @@ keep_password(const Applying *applying, Oid role, RaftRecord *record)
 	{
 		if (own[0] != '\0' && !applying->takes_password &&
 			!raft_record_has(part, RAFT_OPTION_CHANGED))
-			part->value = own;
+			part->value = MemoryContextStrdup(GetMemoryChunkContext(part), own);
 	}
 }
 
@@ -390,10 +393,16 @@ apply_roles(const Applying *applying, const List *records)
 
 	foreach_ptr(RaftRecord, record, records)
 	{
+		MemoryContext context;
+		bool		is_taken;
+
 		if (record->kind != RAFT_RECORD_ROLE && record->kind != RAFT_RECORD_STAND_IN)
 			continue;
-		if (record->kind == RAFT_RECORD_ROLE && applying->governs ?
-			apply_role(applying, record) : create_stand_in(record))
+		context = raft_context_enter("raft_pg role");
+		is_taken = record->kind == RAFT_RECORD_ROLE && applying->governs ?
+			apply_role(applying, record) : create_stand_in(record);
+		raft_context_leave(context);
+		if (is_taken)
 			taken = lappend(taken, record);
 	}
 	raft_store_role_parts(taken);

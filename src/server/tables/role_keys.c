@@ -32,8 +32,10 @@
  * A table can have a regrole in each row, so we cache what the catalog snapshot has shown, in one
  * direct-mapped array for each direction.  An entry is valid while "generation" is unchanged.  A
  * rename whose invalidation has not arrived yet does no harm, since it changes neither field.
+ *
+ * Each of many tables can name thousands of roles in its ACL.  Entries that are never used take no memory.
  */
-#define CACHE_SIZE	256
+#define CACHE_SIZE	16384
 
 typedef struct CachedKey
 {

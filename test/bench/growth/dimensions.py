@@ -89,8 +89,8 @@ class Dimension:
         'a commit of one row': statements(each(3000, 'INSERT INTO note DEFAULT VALUES')),
         'raft_check()': beside(statements(['SELECT count(*) FROM raft_check()']),
                                statements(['SELECT sum(pg_relation_size(oid)) FROM pg_class'])),
-        'a snapshot': beside(repair, dump_and_restore),
         'a failover': failover,
+        'a snapshot': beside(repair, dump_and_restore),  # last, since the repaired server cannot serve a slot
     }
     setup = ()
     limits = {}  # for an operation, the costs that miss the bar by design, as limits.md explains

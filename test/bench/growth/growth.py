@@ -57,7 +57,6 @@ def run(dimension, sizes):
             system.sql('CREATE TABLE note (id serial PRIMARY KEY)', *dimension.setup)
         for old, size in zip([0] + sizes, sizes):
             for system in plain, group:
-                system.settle()
                 dimension.grow(system, old, size)
                 system.sql('VACUUM ANALYZE')
                 system.settle()

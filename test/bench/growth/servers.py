@@ -280,8 +280,6 @@ class Group(System):
         for server in self.servers:
             if server.postmaster:
                 wait_for(f'node {server.name}', lambda: server.ask(query))
-        if not self.leader.ask('SELECT raft_is_leader()'):
-            self.find_leader()  # a repaired server gives way to one that can serve a slot
 
     def fail_over(self, how):
         self.leader.stop(how)

@@ -74,6 +74,8 @@ is( everywhere(
 
 $cluster->define(
 	'DROP OWNED BY r20; DROP ROLE r20; CREATE ROLE r20; GRANT INSERT ON report TO r20');
+$cluster->value($_, 'SELECT raft_barrier()', dbname => 'postgres')    # which has the roles' names
+  foreach $cluster->names;
 like(everywhere($rights), qr/^\w{32}$/,
 	'a transaction can replace a grantee by one of the same name');
 $cluster->locally($leader, 'ALTER ROLE r30 RENAME TO known_here');

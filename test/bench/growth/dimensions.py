@@ -186,6 +186,8 @@ def role_changes(**options):
 class Roles(Dimension):
     """roles"""
     largest = 10000
+    limits = dict.fromkeys(['CREATE ROLE, GRANT, DROP ROLE', 'the same in another database',
+                            'the same with CREATEROLE'], ['time'])
     setup = ['CREATE ROLE service', 'CREATE ROLE manager LOGIN CREATEROLE']
     operations = {
         'CREATE ROLE, GRANT, DROP ROLE': role_changes(dbname='postgres'),

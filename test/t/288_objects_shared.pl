@@ -252,7 +252,16 @@ is( ask($follower, 'postgres',
 		q{SELECT count(*) FROM pg_auth_members WHERE roleid = to_regrole('lone')}),
 	0,
 	'a membership in a local role is revoked on a follower after a local rename');
-$cluster->locally($_, 'DROP ROLE IF EXISTS lone, alone')
+
+$cluster->locally($leader, 'CREATE ROLE solo');
+execute('postgres', 'GRANT solo TO u3');
+$cluster->locally($leader, 'ALTER ROLE solo RENAME TO apart');
+execute('postgres', 'CREATE ROLE solo');
+catch_up($follower, 'postgres');
+is(ask($follower, 'postgres', q{SELECT pg_has_role('u3', 'solo', 'member')}),
+	'f', 'a new role does not take over the stand-in of a local role that has had its name');
+execute('postgres', 'REVOKE apart FROM u3; DROP ROLE solo');
+$cluster->locally($_, 'DROP ROLE IF EXISTS lone, alone, solo_local1, apart')
   foreach grep { catch_up($_, 'postgres') } $cluster->names;
 
 $cluster->locally($leader, 'CREATE ROLE own IN ROLE u1; ALTER ROLE own SET jit = off');

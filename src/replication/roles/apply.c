@@ -207,20 +207,35 @@ drop_roles(const Applying *applying, const List *records)
 	}
 }
 
+/* Returns true if the records have a stand-in with the key of this role. */
+static bool
+has_stand_in(const List *records, Oid role)
+{
+	const char *key = raft_role_key(role, NULL);
+
+	foreach_ptr(const RaftRecord, record, records)
+	{
+		if (record->kind == RAFT_RECORD_STAND_IN && strcmp(record->value, key) == 0)
+			return true;
+	}
+	return false;
+}
+
 /*
  * Gives each role the name that the record with its key has, so that it keeps its objects in all
  * databases.  The names differ if a Raft snapshot has skipped a rename, or if the role was created
  * as a stand-in.
  *
  * If a role of the group has that name but another key, the group has renamed or dropped it.  Unless
- * a later record has its key, we drop it.  A local role of that name is left to apply_role().
+ * a later record has its key, we drop it.  A local role of that name is left to apply_role(), unless
+ * the sender knows its key as that of another role, whose privileges it therefore has.
  */
 static void
 match_names(const Applying *applying, const List *records)
 {
 	List	   *displaced = NIL;
 
-	foreach_ptr(const RaftRecord, record, records)
+	foreach_ptr(const RaftRecord, record, of_kind(records, RAFT_RECORD_ROLE))
 	{
 		const char *name = record->name;
 		Oid			role;
@@ -239,6 +254,8 @@ match_names(const Applying *applying, const List *records)
 			raft_store_role_name(other, free_name(name));
 			displaced = lappend_oid(displaced, other);
 		}
+		else if (OidIsValid(other) && other != role && has_stand_in(records, other))
+			move_aside(other, name);
 		if (OidIsValid(role) && other != role)
 			rename_role(applying,
 						raft_record_make(RAFT_RECORD_RENAME, GetUserNameFromId(role, false), name));
@@ -458,7 +475,7 @@ apply(const Applying *applying, const List *records)
 		foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_RENAME))
 			rename_role(applying, record);
 		if (!applying->by_name)
-			match_names(applying, of_kind(records, RAFT_RECORD_ROLE));
+			match_names(applying, records);
 	}
 	else if (is_from_governor(records))
 		ereport(WARNING,

@@ -463,13 +463,16 @@ raft_describe_database(Oid database, Snapshot snapshot)
  * refers: as the owner of the database, as a grantor, as a granted role, or as a role with
  * privileges or settings in the database.  Removed parts do not count.  The list can get duplicates
  * and InvalidOid.
+ *
+ * We add the role whose key is the name in a role's record, too.  If it was renamed only here, other
+ * nodes must not take it for the record's role (match_names()).
  */
 static List *
 add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 {
 	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
 
-	if (is_database)
+	if (is_database || (record->kind == RAFT_RECORD_ROLE && strcmp(record->name, record->value) != 0))
 		roles = lappend_oid(roles, raft_role_by_key(record->name, snapshot));
 	foreach_ptr(const RaftRecord, part, record->parts)
 	{

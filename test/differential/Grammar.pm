@@ -393,6 +393,17 @@ sub slow_builds
 	return;
 }
 
+# Followers get only the differences of privileges and roles, which take several statements to go wrong.  Among all
+# definitions, a whole script may never pick these productions.
+sub differences
+{
+	run('RESET SESSION AUTHORIZATION');
+	run($_)
+	  foreach map { attempt($_->[2]) }
+	  grep { $_->[0] =~ /^(grantees|role parts)$/ && allowed($_->[0]) } @Objects::productions;
+	return;
+}
+
 # The lines of one transaction of a racing session.
 sub racing_transaction
 {
@@ -461,6 +472,7 @@ sub random_script
 	{
 		transaction();
 		$Trial::counts{transactions}++;
+		differences()     if $n % 20 == 0;
 		run('-- compare') if $n % 20 == 0 && $n < $options{transactions};    # Trial does at the end
 		event()           if chance(3);
 		allowed('situations') ? Situations::during_slow_builds() : slow_builds($options{seed})

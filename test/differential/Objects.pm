@@ -251,12 +251,16 @@ sub grantees
 	};
 	my ($guest, $policy) = (pick(@guests), new_name('p'));
 
+	# Only the plain server has the publisher's database, in which the guest would keep its privileges.
+	my $replace =
+	  RaftFeatures::has('subscription') ? '' : " \\; DROP ROLE $guest \\; CREATE ROLE $guest";
+
 	return "GRANT $what TO " . join(', ', @guests), map {
 		pick(
 			"GRANT $what TO " . $some->() . maybe(30, ' WITH GRANT OPTION'),
 			("REVOKE $what FROM " . $some->()) x 3,
 			'DROP OWNED BY ' . $some->(),
-			"DROP OWNED BY $guest \\; DROP ROLE $guest \\; CREATE ROLE $guest",
+			"DROP OWNED BY $guest$replace",
 			"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO " . $some->(),
 			"CREATE POLICY $policy ON $table TO " . $some->() . ' USING (true)',
 			"ALTER POLICY $policy ON $table TO " . $some->())

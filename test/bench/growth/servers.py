@@ -107,12 +107,13 @@ class Server:
 
     def read_processes(self, file):
         """Yields the contents of a file in /proc for each of the server's processes."""
-        with contextlib.suppress(psutil.Error, psycopg2.Error, AttributeError):
+        with contextlib.suppress(OSError, psycopg2.Error, AttributeError):
             ours = [monitor.get_backend_pid() for monitor in list(self.monitors.values()) if not monitor.closed]
-            for process in [self.postmaster, *self.postmaster.children()]:
+            parent = self.postmaster.pid
+            for pid in parent, *map(int, Path(f'/proc/{parent}/task/{parent}/children').read_text().split()):
                 with contextlib.suppress(OSError):
-                    if process.pid not in ours:
-                        yield Path(f'/proc/{process.pid}/{file}').read_text()
+                    if pid not in ours:
+                        yield Path(f'/proc/{pid}/{file}').read_text()
 
     def processor_time(self):
         """Returns the seconds that all processes have used, including those that have ended."""

@@ -63,6 +63,9 @@ enum
 	COLUMN_GROUP_ID
 };
 
+/* Where this process has last updated a row.  A subscription does so in each transaction. */
+static ItemPointerData last_updated;
+
 /* Returns the contents of a tuple of raft.origins, which must outlive the result. */
 static RaftOriginRow *
 deform(Relation relation, HeapTuple tuple)
@@ -79,6 +82,17 @@ deform(Relation relation, HeapTuple tuple)
 		values[COLUMN_GROUP_ID], tuple->t_self
 	};
 	return origin;
+}
+
+/* Returns the row version at last_updated if it is current and has this primary key, or else NULL. */
+static HeapTuple
+fetch_last_updated(Relation relation, const RaftOriginRow *key)
+{
+	HeapTuple	tuple = raft_table_fetch(relation, last_updated, GetActiveSnapshot());
+	const RaftOriginRow *row = tuple == NULL ? NULL : deform(relation, tuple);
+
+	return row != NULL && strcmp(row->name, key->name) == 0 &&
+		row->is_subscription == key->is_subscription && row->table == key->table ? tuple : NULL;
 }
 
 /*
@@ -104,7 +118,8 @@ search(const RaftOriginRow *key, int n_keys)
 	if (n_keys < (int) lengthof(keys))
 		tuples = raft_catalog_scan(RelationGetRelid(relation), raft_primary_key(relation), keys, n_keys,
 								   GetActiveSnapshot());
-	else if ((only = raft_table_last_row(relation, keys, n_keys, GetActiveSnapshot())) != NULL)
+	else if ((only = fetch_last_updated(relation, key)) != NULL ||
+			 (only = raft_table_last_row(relation, keys, n_keys, GetActiveSnapshot())) != NULL)
 		tuples = list_make1(only);
 	foreach_tuple(tuple, tuples)
 		origins = lappend(origins, deform(relation, tuple));
@@ -156,7 +171,7 @@ raft_origin_write(const RaftOriginRow *origin)
 		values[COLUMN_GROUP_ID] = raft_group_id_datum(node.group_id);
 	raft_assert(values[COLUMN_GROUP_ID] != (Datum) 0);
 	if (ItemPointerIsValid(&origin->tid))
-		(void) raft_table_update(relation, origin->tid, values, nulls);
+		last_updated = raft_table_update(relation, origin->tid, values, nulls);
 	else
 		raft_table_insert(relation, values, nulls);
 	PopActiveSnapshot();

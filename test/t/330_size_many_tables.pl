@@ -131,7 +131,8 @@ $app->value('VACUUM event');
 cmp_ok(scans_after_maintenance() - $scans,
 	'<', 30, 'a follower repeats VACUUM of many tables without reading pg_class for each');
 is( $cluster->value(
-		$follower, q{SELECT count(*) FROM pg_class WHERE relname ~ '^event\d+$' AND relallvisible > 0}),
+		$follower,
+		q{SELECT count(*) FROM pg_class WHERE relname ~ '^event\d+$' AND relallvisible > 0}),
 	60,
 	'it has vacuumed all of them');
 

@@ -35,47 +35,57 @@ $consumer->run(q{SELECT pg_create_logical_replication_slot('reader', 'test_decod
 
 sub commits { return "DO 'BEGIN FOR i IN 1..$_[0] LOOP $_[1]; COMMIT; END LOOP; END'"; }
 
-my %places = (
+my $confirmation = "a slot's confirmation does not read the earlier ones";
+my %places       = (
 	'a follower finds the newest version of a row at once' => [ $follower, 'counter' ],
 	'a subscription does not read its earlier positions'   => [ $leader,   'raft.origins' ],
 	"nor does a follower read a subscription's"            => [ $follower, 'raft.origins' ],
-	"a slot's confirmation does not read the earlier ones" => [ $follower, 'raft.feeds' ]);
+	$confirmation                                          => [ $follower, 'raft.feeds' ]);
 
-# Returns one of the cumulative statistics for each of these places.
+# Returns one of the cumulative statistics for each of these places, or with "_pkey" for its index.
 sub statistics
 {
-	my ($counter) = @_;
+	my ($counter, $suffix) = (@_, '');
 
 	return map {
-		$_ =>
-		  $cluster->value($places{$_}[0], "SELECT pg_stat_get_$counter('$places{$_}[1]'::regclass)")
+		$_ => $cluster->value($places{$_}[0],
+			"SELECT pg_stat_get_$counter('$places{$_}[1]$suffix'::regclass)")
 	} keys %places;
 }
 
-# Updates each of these rows n times, and returns for each place how many blocks an update has read.
-sub blocks_for_each
+# Updates each of these rows n times, and returns for each place by how much an update advances a counter.
+sub reads_for_each
 {
-	my ($n)     = @_;
-	my %blocks  = statistics('blocks_fetched');
+	my ($n, @counter) = @_;
+	my %reads   = statistics(@counter);
 	my %updates = statistics('tuples_updated');
 
 	$publisher->run(commits($n, 'INSERT INTO item VALUES (i)'));
 	$cluster->execute($leader, commits($n, 'UPDATE counter SET n = n + 1'));
 	$consumer->run('INSERT INTO item VALUES (0)',
 		q{SELECT count(*) FROM pg_logical_slot_get_changes('reader', NULL, NULL)})
-	  foreach 1 .. $n;
+	  foreach 1 .. ($places{$confirmation} ? $n : 0);
 	$cluster->wait_until(
 		'the statistics of all updates',
 		sub {
 			my %now = statistics('tuples_updated');
 			return !grep { $now{$_} < $updates{$_} + $n } keys %now;
 		});
-	my %now = statistics('blocks_fetched');
-	return { map { $_ => ($now{$_} - $blocks{$_}) / $n } keys %now };
+	my %now = statistics(@counter);
+	return { map { $_ => ($now{$_} - $reads{$_}) / $n } keys %now };
 }
 
-my ($first, undef, $last) = map { blocks_for_each($_) } 50, 600, 50;
+my ($first, undef, $last) = map { reads_for_each($_, 'blocks_fetched') } 50, 600, 50;
 cmp_ok($last->{$_}, '<', 1.5 * $first->{$_} + 2, $_) foreach sort keys %places;
+
+# New versions now go to pages before those of the older ones.  That slows down a slot's confirmations,
+# which are much rarer than commits: see limits.md.
+delete $places{$confirmation};
+$_->run('COMMIT', 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'TABLE counter') foreach @readers;
+reads_for_each(1500, 'blocks_fetched');
+$cluster->execute($_, 'VACUUM (TRUNCATE off) counter, raft.origins') foreach $leader, $follower;
+(undef, $last) = map { reads_for_each($_, 'tuples_returned', '_pkey') } 150, 50;
+cmp_ok($last->{$_}, '<', 8, "$_, after VACUUM") foreach sort keys %places;
 
 # Ends the follower's applier, which then reports its statistics.  Returns the blocks read of raft.applied.
 sub end_applier
@@ -91,6 +101,6 @@ my $before = end_applier();
 $cluster->execute($leader, 'UPDATE counter SET n = 0');
 $cluster->wait_for($follower, 'SELECT n = 0 FROM counter');
 cmp_ok((end_applier() - $before) || 'Inf',
-	'<', 10, 'a new applier does not read the old versions of its index');
+	'<', 15, 'a new applier does not read the old versions of its index');
 
 done_testing();

@@ -44,6 +44,7 @@
 #include "server/group/group.h"
 #include "server/group/workers.h"
 #include "server/tables/skips.h"
+#include "server/tables/table.h"
 #include "server/tables/task_rows.h"
 #include "storage/bufmgr.h"
 #include "util/threshold.h"
@@ -56,6 +57,10 @@
  * table's size takes a system call.
  */
 #define WASTE_STEP				256
+
+/* A row is hot if a unique index has returned this many old versions first.  We remember a few such rows. */
+#define HOT_VERSIONS			4
+#define HOT_ROWS				8
 
 /* The most changes that are left to one scan of the table. */
 #define MAX_POSTPONED			INT_MAX
@@ -467,6 +472,52 @@ note_missed(RaftSearch *search)
 	MemoryContextSwitchTo(context);
 }
 
+/* The versions of hot rows that we have found last, and have probably updated since. */
+static struct
+{
+	Oid			table;
+	ItemPointerData tid;
+}			hot_rows[HOT_ROWS];
+
+/*
+ * Looks for the wanted row among the successors of the versions in hot_rows.  These TIDs can be outdated
+ * in any way, but has_key() checks whatever they lead to.
+ */
+static bool
+find_hot_row(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	for (int i = 0; i < HOT_ROWS; i++)
+	{
+		HeapTuple	old = hot_rows[i].table != RelationGetRelid(search->table) ? NULL :
+			raft_table_fetch(search->table, hot_rows[i].tid, SnapshotAny);
+		ItemPointerData tid;
+
+		if (old == NULL)
+			continue;
+		tid = old->t_data->t_ctid;
+		heap_freetuple(old);
+		if (raft_has_block(search->table, ItemPointerGetBlockNumberNoCheck(&tid)) &&
+			table_tuple_fetch_row_version(search->table, &tid, SnapshotSelf, found) &&
+			has_key(search, found, wanted))
+		{
+			hot_rows[i].tid = tid;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Remembers the row version that we have found, in place of the hot row that was added first. */
+static void
+add_hot_row(RaftSearch *search, const TupleTableSlot *found)
+{
+	static int	next = 0;
+
+	hot_rows[next].table = RelationGetRelid(search->table);
+	hot_rows[next].tid = found->tts_tid;
+	next = (next + 1) % HOT_ROWS;
+}
+
 /*
  * Searches the index for the wanted row, and returns true if it is found.
  *
@@ -476,18 +527,31 @@ note_missed(RaftSearch *search)
  *
  * If the key is unique, all other entries for it are old versions of the row.  An old MVCC snapshot can
  * keep any number of them, which a standby would never read.  A B-tree orders equal keys by their TIDs,
- * so we scan backward, and meet the newest version first.
+ * so we scan backward, and usually meet the newest version first.  But if VACUUM has made room on earlier
+ * pages, we need find_hot_row().
  */
 static bool
 find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
 {
 	ScanDirection direction = has_unique_index(search) ? BackwardScanDirection : ForwardScanDirection;
+	int64		n_missed = 0;
+	bool		is_hot = false;
 
 	index_rescan(search->index_scan, search->keys, search->n_keys, NULL, 0);
 	while (index_getnext_tid(search->index_scan, direction) != NULL)
 	{
 		if (index_fetch_heap(search->index_scan, found) && has_key(search, found, wanted))
+		{
+			if (is_hot)
+				add_hot_row(search, found);
 			return true;
+		}
+		if (!is_hot && has_unique_index(search) && raft_reaches(++n_missed, HOT_VERSIONS))
+		{
+			is_hot = true;
+			if (find_hot_row(search, wanted, found))
+				return true;
+		}
 		if (++search->wasted % RAFT_CANDIDATES_PER_PAGE == 0)
 			count_page(search);
 		if (raft_crosses(WASTE_STEP, search->wasted % raft_threshold(WASTE_STEP) == 0) &&

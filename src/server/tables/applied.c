@@ -55,29 +55,7 @@ static Oid	applied_tid_relation = InvalidOid;
 static HeapTuple
 fetch_applied(Relation relation, Snapshot snapshot)
 {
-	HeapTupleData tuple;
-	Buffer		buffer;
-	HeapTuple	copy;
-
-	if (applied_tid_relation != RelationGetRelid(relation))
-		return NULL;
-
-	/* The table may have been rewritten, so that the cached TID's block no longer exists. */
-	if (!raft_has_block(relation, ItemPointerGetBlockNumber(&applied_tid)))
-		return NULL;
-
-	tuple.t_self = applied_tid;
-	if (!heap_fetch(relation, snapshot, &tuple, &buffer, false))
-		return NULL;
-	copy = heap_copytuple(&tuple);
-
-	/*
-	 * Prune the page, or it would fill up with dead row versions: unlike a scan, heap_fetch() does
-	 * not prune.
-	 */
-	raft_prune_page(relation, buffer);
-	ReleaseBuffer(buffer);
-	return copy;
+	return applied_tid_relation != RelationGetRelid(relation) ? NULL : raft_table_fetch(relation, applied_tid, snapshot);
 }
 
 /*

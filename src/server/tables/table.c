@@ -514,6 +514,27 @@ raft_has_block(Relation relation, BlockNumber block)
 		block < RelationGetNumberOfBlocks(relation);
 }
 
+HeapTuple
+raft_table_fetch(Relation relation, ItemPointerData tid, Snapshot snapshot)
+{
+	HeapTupleData tuple = {.t_self = tid};
+	Buffer		buffer;
+	HeapTuple	copy;
+
+	if (!ItemPointerIsValid(&tid) || !raft_has_block(relation, ItemPointerGetBlockNumber(&tid)) ||
+		!heap_fetch(relation, snapshot, &tuple, &buffer, false))
+		return NULL;
+	copy = heap_copytuple(&tuple);
+
+	/*
+	 * Prune the page, or it would fill up with dead row versions: unlike a scan, heap_fetch() does
+	 * not prune.
+	 */
+	raft_prune_page(relation, buffer);
+	ReleaseBuffer(buffer);
+	return copy;
+}
+
 void
 raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
 				  Datum *values, bool *nulls)

@@ -159,9 +159,15 @@ extern HeapTuple raft_only_row(Relation relation, Snapshot snapshot);
 /*
  * Returns a copy of the row with the highest primary key among those that match the scan keys, or NULL.
  * The snapshot must be a registered or active MVCC snapshot.  Use this for rows that are updated often:
- * it does not read their old versions.
+ * it reads only those of their old versions that are on later pages.
  */
 extern HeapTuple raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot);
+
+/*
+ * Returns a copy of the row version at a remembered TID, or NULL if the snapshot sees none there.  The
+ * TID may be invalid or outdated, so the result can be any row of the table.
+ */
+extern HeapTuple raft_table_fetch(Relation relation, ItemPointerData tid, Snapshot snapshot);
 
 /* Returns a copy of the row with this primary key, as SnapshotSelf sees it, or NULL. */
 extern HeapTuple raft_table_lookup(Relation relation, ScanKey keys, int n_keys);

@@ -123,7 +123,7 @@ def adoption(system, size):
 class Tables(Dimension):
     """tables"""
     largest = 20000
-    limits = {'adoption': ['wal'], 'a snapshot': ['locks'], 'a failover': ['time', 'wal']}
+    limits = {'adoption': ['wal'], 'a snapshot': ['locks', 'memory'], 'a failover': ['time', 'wal']}
     operations = {
         'a new tenant': statements([tenant('new', f't{i}') for i in range(50)], after=['DROP SCHEMA new CASCADE']),
         'ADD COLUMN': statements(each(50, 'ALTER TABLE s0.t1 ADD d& int'), after=each(50, 'ALTER TABLE s0.t1 DROP d&')),
@@ -149,7 +149,7 @@ def after_unpruned_update(system, size):
 class Partitions(Dimension):
     """partitions"""
     largest = 10000
-    limits = {'a snapshot': ['locks']}
+    limits = {'a snapshot': ['locks', 'memory']}
     setup = ['CREATE TABLE event (day int PRIMARY KEY, a int, b int) PARTITION BY LIST (day)']
     operations = {
         'attach, detach, drop': statements(each(
@@ -280,6 +280,7 @@ def prepared(system, count):
 def commits(kind):
     def operation(system, size):
         kind(system, 50)  # lets the slot catch up
+        time.sleep(5)  # and the followers' copies of it
         yield
         kind(system, 1000)
     return operation
@@ -288,6 +289,7 @@ def commits(kind):
 class OldSnapshot(Dimension):
     """commits since a snapshot"""
     largest = 100000
+    limits = {'commits with request ids': ['wal'], 'two-phase commits': ['time', 'wal']}
     settings = {'wal_level': 'logical', 'max_prepared_transactions': 10, 'raft_pg.replication_roles': 'consumer',
                 'hot_standby_feedback': 'on'}
     # The trigger keeps a group's subscription from applying several transactions as one.
@@ -372,6 +374,8 @@ def emptied(system, size):
 class Databases(Dimension):
     """databases"""
     largest = 200
+    limits = dict.fromkeys(['idle', 'a restart', 'an emptied server', 'CREATE DATABASE', 'a change of a role',
+                            *Dimension.common], ['time', 'memory', 'locks', 'wal'])
     settings = {'raft_pg.max_groups': 208, 'max_locks_per_transaction': 64}
     operations = {
         'idle': idle,

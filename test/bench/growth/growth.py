@@ -20,6 +20,9 @@ from servers import Group, Meter, Plain
 MAX_GROWTH = 2
 MAX_LEADER_RATIO = 5
 
+# A cost that misses the bar by design must still not be quadratic, which would make it grow 256 times.
+MAX_COST_GROWTH = 64
+
 # Each cost has a unit, and a least amount.  A smaller one is noise, and counts as this much.
 COSTS = {'time': ('s', 0.05), 'memory': ('MB', 32), 'locks': ('locks', 200), 'wal': ('MB of WAL', 1)}
 
@@ -87,7 +90,8 @@ def judge(results, server, cost, is_limit):
     if server == 'follower' and not grows([(theirs['leader'][cost], ours[server][cost])
                                            for theirs, ours in results], cost):
         return 'as the primary'
-    return 'see limits.md' if is_limit else 'MISSED'
+    first, *_, last = (max(ours, COSTS[cost][1]) for _, ours in pairs)
+    return 'see limits.md' if is_limit and last <= MAX_COST_GROWTH * first else 'MISSED'
 
 
 def report(name, results, sizes, limits, chart):

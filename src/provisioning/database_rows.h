@@ -44,7 +44,8 @@ extern bool raft_statement_is_waiting(const RaftDatabase *database, RaftDatabase
  * Inserts or updates a database's row.  We compare the terms once the transaction has an xid,
  * because from then on the write fence keeps it from committing in a later term.
  */
-extern void raft_write_database_row(const RaftReconcilerPass *pass, const RaftDatabase *database, RaftDatabaseState state);
+extern void raft_write_database_row(const RaftReconcilerPass *pass, const RaftDatabase *database,
+									RaftDatabaseState state);
 
 /*
  * Returns how many other members with one of these flags may still run a node of the database,

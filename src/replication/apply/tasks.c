@@ -331,8 +331,8 @@ execute_batch(const void *tasks, const ErrorData *unused)
 }
 
 /*
- * Vacuums the tables of the tasks from number "first" on in one statement, if they are many.  Returns how many tasks it has
- * considered, and sets *is_done if these are now done.
+ * Vacuums the tables of the tasks from number "first" on in one statement, if they are many.  Returns how
+ * many tasks it has considered, and sets *is_done if these are now done.
  *
  * An error does not tell us which table is to blame, so the caller then tries the tasks one by one.  As a
  * job, the batch has no object, or a blocked batch would defer an innocent table.

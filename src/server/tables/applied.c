@@ -55,7 +55,9 @@ static Oid	applied_tid_relation = InvalidOid;
 static HeapTuple
 fetch_applied(Relation relation, Snapshot snapshot)
 {
-	return applied_tid_relation != RelationGetRelid(relation) ? NULL : raft_table_fetch(relation, applied_tid, snapshot);
+	if (applied_tid_relation != RelationGetRelid(relation))
+		return NULL;
+	return raft_table_fetch(relation, applied_tid, snapshot);
 }
 
 /*

@@ -15,13 +15,14 @@ set multiplot layout 3,4 title "Processor time of each operation, divided by tha
 set border 3
 set logscale xy
 set autoscale xfix
+set offsets graph 0.04, graph 0.04, 0, 0
 set xtics nomirror
 set ytics nomirror (0.1, 1, 5, 100)
 set grid ytics
 unset key
 do for [i=1:|titles|] {
     set title titles[i]
-    plot [][0.03:300] "$work/growth.data" index 2 * i - 1 using 1:2:xtic(1) with lines linecolor "#d55e00" dashtype 2, \
+    plot [][0.02:2000] "$work/growth.data" index 2 * i - 1 using 1:2:xtic(1) with lines linecolor "#d55e00" dashtype 2, \
         "" index 2 * i - 2 with lines linecolor "#0072b2"
 }
 unset title; unset border; unset tics; unset grid; set key center

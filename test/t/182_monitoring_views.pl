@@ -98,7 +98,15 @@ $cluster->wait_for($leader, 'SELECT durable_applied_index = last_index FROM pg_s
 my $blocker = $cluster->client($leader);
 $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands');
-my $result = propose_until(sub { 0 });
+my $result;
+
+# The follower's log, too, is full for a moment if its applier is slow.
+$cluster->wait_until(
+	"the leader's own log to be full",
+	sub {
+		$result = propose_until(sub { 0 });
+		return ($result->{error}{M} // '') !~ /logs of the other members/;
+	});
 is($result->{error}{C}, '53400', 'the log is full');
 like(
 	$result->{error}{D},

@@ -353,11 +353,11 @@ try_batch(RaftGroup *group, const List *tasks, int first, bool *is_done)
 			break;
 		batch = lappend(batch, task);
 	}
-	n = Max(list_length(batch), 1);
+	n = list_length(batch);
 	*is_done = raft_reaches(n, MIN_BATCH) && raft_job_delay(JOB_OF(&all)) == 0 &&
 		attempt_task(group, &all, execute_batch, batch) == NULL;
 	raft_context_leave(context);
-	return n;
+	return Max(n, 1);
 }
 
 /* --- all tasks --- */

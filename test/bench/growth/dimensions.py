@@ -187,7 +187,7 @@ class Roles(Dimension):
     """roles"""
     largest = 10000
     limits = dict.fromkeys(['CREATE ROLE, GRANT, DROP ROLE', 'the same in another database',
-                            'the same with CREATEROLE'], ['time'])
+                            'the same with CREATEROLE'], ['time']) | {'a snapshot of the roles': ['memory']}
     setup = ['CREATE ROLE service', 'CREATE ROLE manager LOGIN CREATEROLE']
     operations = {
         'CREATE ROLE, GRANT, DROP ROLE': role_changes(dbname='postgres'),
@@ -289,7 +289,7 @@ def commits(kind):
 class OldSnapshot(Dimension):
     """commits since a snapshot"""
     largest = 100000
-    limits = {'commits with request ids': ['wal'], 'two-phase commits': ['time', 'wal']}
+    limits = dict.fromkeys(['commits with request ids', 'two-phase commits', 'raft_check()'], ['time', 'wal'])
     settings = {'wal_level': 'logical', 'max_prepared_transactions': 10, 'raft_pg.replication_roles': 'consumer',
                 'hot_standby_feedback': 'on'}
     # The trigger keeps a group's subscription from applying several transactions as one.

@@ -136,6 +136,17 @@ is( $cluster->value(
 	60,
 	'it has vacuumed all of them');
 
+my $holder = $cluster->client($follower);
+my $vacuumed =
+  q{SELECT count(*) FROM pg_stat_user_tables WHERE relname ~ '^event\d+$' AND vacuum_count > 1};
+$holder->run('SET raft_pg.local_writes = on', 'BEGIN READ WRITE', 'LOCK event30 IN SHARE MODE');
+$app->value('VACUUM event');
+$cluster->wait_for(
+	$follower, q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+	WHERE backend_type = 'raft_pg maintenance' AND wait_event = 'relation'});
+$holder->run('COMMIT');
+$cluster->becomes([$follower], $vacuumed, 60, 'no table is left out if that statement is canceled');
+
 # --- a snapshot ---
 
 cmp_ok(subtransactions($follower, 'SELECT raft_repair()'),

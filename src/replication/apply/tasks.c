@@ -63,7 +63,7 @@
  * least MIN_BATCH tables are due, one statement vacuums up to MAX_BATCH of them.
  */
 #define MIN_BATCH		16
-#define MAX_BATCH		1024
+#define MAX_BATCH		256
 
 static RaftTime retry_at = 0;	/* when the failed tasks are due again */
 
@@ -245,7 +245,7 @@ execute(const void *arg, const ErrorData *unused)
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	raft_task_delete(task, false);
+	raft_task_delete(task);
 	if (task->kind == RAFT_TASK_REINDEX)
 		raft_index_rebuild(task->object, task->has_failed);
 	else if (task->kind == RAFT_TASK_REFRESH)
@@ -270,7 +270,7 @@ record_failure(const void *arg, const ErrorData *error)
 	if (has_yielded && task->kind > RAFT_TASK_VACUUM)
 		return;					/* the abort has brought its rows back */
 	raft_session_begin();
-	raft_task_delete(task, false);
+	raft_task_delete(task);
 	if (has_yielded || task->kind == RAFT_TASK_REINDEX)
 		raft_task_add(task->kind, task->object, has_yielded ? NULL : raft_index_error_text(error));
 	if (!has_yielded && !task->has_failed)
@@ -317,15 +317,18 @@ try_task(RaftGroup *group, const RaftTask *task)
 
 /* --- many tables at once --- */
 
-/* Vacuums the tables of a List of tasks, and then deletes the rows that the tasks had before. */
+/*
+ * Vacuums the tables of a List of tasks.  As in execute(), their rows are deleted first, so that a VACUUM
+ * which crashes the server does so only once.  After a restart, the remaining tables are left to autovacuum.
+ */
 static void
 execute_batch(const void *tasks, const ErrorData *unused)
 {
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	execute_vacuum(tasks);
 	foreach_ptr(const RaftTask, task, (const List *) tasks)
-		raft_task_delete(task, true);
+		raft_task_delete(task);
+	execute_vacuum(tasks);
 	raft_session_discard();
 	raft_session_commit();
 }

@@ -92,7 +92,7 @@ deform(Relation relation, HeapTuple row)
 	bool		nulls[TASK_COLUMNS];
 
 	raft_table_deform(&raft_maintenance_table, relation, row, values, nulls);
-	*task = (RaftTask) {0, DatumGetObjectId(values[TASK_OBJECT]), !nulls[TASK_ERROR], 1};
+	*task = (RaftTask) {0, DatumGetObjectId(values[TASK_OBJECT]), !nulls[TASK_ERROR]};
 	while (task->kind < RAFT_TASK_KINDS &&
 		   strcmp(names[task->kind], TextDatumGetCString(values[TASK_KIND])) != 0)
 		task->kind++;
@@ -132,14 +132,13 @@ raft_task_exists(RaftTaskKind kind, Oid object, bool has_error)
 }
 
 void
-raft_task_delete(const RaftTask *task, bool keeps_later)
+raft_task_delete(const RaftTask *task)
 {
 	Relation	relation = begin_writing();
-	int			n_left = keeps_later ? task->n_rows : PG_INT32_MAX;
 
 	foreach_tuple(row, rows_of(relation, task->object))
 	{
-		if (deform(relation, row)->kind == task->kind && n_left-- > 0)
+		if (deform(relation, row)->kind == task->kind)
 			raft_table_delete(relation, &row->t_self);
 	}
 	PopActiveSnapshot();
@@ -171,10 +170,7 @@ raft_tasks_read(void)
 	foreach_ptr(RaftTask, task, rows)
 	{
 		if (last != NULL && last->kind == task->kind && last->object == task->object)
-		{
 			last->has_failed &= task->has_failed;
-			last->n_rows++;
-		}
 		else if (task->kind != RAFT_TASK_KINDS)
 			tasks = lappend(tasks, last = task);
 	}

@@ -31,7 +31,6 @@ typedef struct RaftTask
 	RaftTaskKind kind;
 	Oid			object;
 	bool		has_failed;		/* its row has an error, and nobody has asked for it again */
-	int			n_rows;			/* how many rows it had when it was read */
 } RaftTask;
 
 /*
@@ -46,11 +45,8 @@ extern bool raft_tasks_take_added(void);
 /* Returns true if the task has a row with an error (if "has_error"), or one without. */
 extern bool raft_task_exists(RaftTaskKind kind, Oid object, bool has_error);
 
-/*
- * Deletes all rows of a task, or with "keeps_later" only as many as it had when it was read.  Only the
- * maintenance worker may call this.
- */
-extern void raft_task_delete(const RaftTask *task, bool keeps_later);
+/* Deletes all rows of a task.  Only the maintenance worker may call this. */
+extern void raft_task_delete(const RaftTask *task);
 
 /* Returns all tasks (RaftTask), each once, sorted by kind and object. */
 extern List *raft_tasks_read(void);

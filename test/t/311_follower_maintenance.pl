@@ -276,8 +276,9 @@ is(errors_on($follower, 'RESET ROLE', "REINDEX TABLE CONCURRENTLY $_"),
 
 # --- VACUUM ---
 
-lead(q{CREATE TABLE job WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS id},
-	'VACUUM FREEZE job');
+# We catch up in between, since the snapshot of a query that waits for these rows would keep them from being frozen.
+lead(q{CREATE TABLE job WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 1000) AS id});
+lead('VACUUM FREEZE job');
 $cluster->becomes(
 	[$follower],
 	q{SELECT age(relfrozenxid) < (SELECT min(age(xmin)) FROM job) FROM pg_class WHERE relname = 'job'},

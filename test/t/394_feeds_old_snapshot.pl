@@ -78,15 +78,6 @@ sub reads_for_each
 my ($first, undef, $last) = map { reads_for_each($_, 'blocks_fetched') } 50, 600, 50;
 cmp_ok($last->{$_}, '<', 1.5 * $first->{$_} + 2, $_) foreach sort keys %places;
 
-# New versions now go to pages before those of the older ones.  That slows down a slot's confirmations,
-# which are much rarer than commits: see limits.md.
-delete $places{$confirmation};
-$_->run('COMMIT', 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'TABLE counter') foreach @readers;
-reads_for_each(1500, 'blocks_fetched');
-$cluster->execute($_, 'VACUUM (TRUNCATE off) counter, raft.origins') foreach $leader, $follower;
-(undef, $last) = map { reads_for_each($_, 'tuples_returned', '_pkey') } 150, 50;
-cmp_ok($last->{$_}, '<', 8, "$_, after VACUUM") foreach sort keys %places;
-
 # Ends the follower's applier, which then reports its statistics.  Returns the blocks read of raft.applied.
 sub end_applier
 {
@@ -101,6 +92,15 @@ my $before = end_applier();
 $cluster->execute($leader, 'UPDATE counter SET n = 0');
 $cluster->wait_for($follower, 'SELECT n = 0 FROM counter');
 cmp_ok((end_applier() - $before) || 'Inf',
-	'<', 15, 'a new applier does not read the old versions of its index');
+	'<', 10, 'a new applier does not read the old versions of its index');
+
+# New versions now go to pages before those of the older ones.  That slows down a slot's confirmations,
+# which are much rarer than commits: see limits.md.
+delete $places{$confirmation};
+$_->run('COMMIT', 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'TABLE counter') foreach @readers;
+reads_for_each(1500, 'blocks_fetched');
+$cluster->execute($_, 'VACUUM (TRUNCATE off) counter, raft.origins') foreach $leader, $follower;
+(undef, $last) = map { reads_for_each($_, 'tuples_returned', '_pkey') } 150, 50;
+cmp_ok($last->{$_}, '<', 8, "$_, after VACUUM") foreach sort keys %places;
 
 done_testing();

@@ -80,9 +80,19 @@ ok($cluster->wait_logged($leader, qr/WARNING:  no other member could take over/)
 set('wait_timeout', '2s', $leader);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 my ($rows, $result) = (0);
-$rows++
-  until ($result = $writer->query("INSERT INTO filler VALUES ($rows, repeat('x', 50000))"))->{error}
-  || $result->{lost};
+
+# A follower that fell behind by a whole log would take a snapshot, and no longer be stuck.  So we let both
+# keep up, unless one has no room for the row.
+for (; $rows < 1000; $rows++)
+{
+	$result = $writer->query("INSERT INTO filler VALUES ($rows, repeat('x', 50000))");
+	last if $result->{error} || $result->{lost};
+	$cluster->execute(
+		$leader, q{DO 'BEGIN FOR i IN 1..200 LOOP
+			EXIT WHEN (SELECT max(flush_lag_entries) = 0 FROM pg_stat_raft_replication);
+			PERFORM pg_sleep(0.01);
+		END LOOP; END'});
+}
 is($result->{error}{C}, '53400', 'when their logs are full, a writer gets a definite error');
 like(
 	$result->{error}{D},

@@ -272,7 +272,7 @@ raft_leave_group(bool cascade)
 	{
 		/* Hand all groups over to one server, or each would choose a successor of its own. */
 		if (raft_my_leadership().is_leader && raft_my_leadership().has_quorum)
-			raft_give_up_leadership(raft_group_require());
+			raft_give_up_leadership(raft_group_require(), "raft_leave()");
 		(void) raft_call_in_other_databases(&call);
 	}
 	leave(cascade, covers_server ? &call : NULL);

@@ -214,17 +214,18 @@ typedef struct RaftTransferResult
  * Hands the leadership over to the member with this name, or to the best successor if the name is
  * NULL, or raises an ERROR.  Other groups that the leader's server leads are handed over to the
  * same server, if possible.  A timeout of 0 means none, and -1 waits as long as a successor is
- * catching up.  "proof" is NULL for a user's call, and a raft_membership_proof() if another member
- * has forwarded it.
+ * catching up.  "proof" and "requester" are NULL for a user's call.  If another member has forwarded
+ * the call, they are a raft_membership_proof() and the name of the role that has made it there.
  */
 extern RaftTransferResult raft_transfer_leadership(const char *name, long timeout_ms,
-												   const char *proof);
+												   const char *proof, const char *requester);
 
 /*
  * If this node leads, and another member may lead, transfers the leadership as
- * raft_transfer_leadership() does.  Raises an ERROR if no member takes over.
+ * raft_transfer_leadership() does.  Raises an ERROR if no member takes over.  "function" names the
+ * caller for raft_history.
  */
-extern void raft_give_up_leadership(RaftGroup *group);
+extern void raft_give_up_leadership(RaftGroup *group, const char *function);
 
 /*
  * If the active configuration no longer lets this node lead, waits until the node has stepped down

@@ -172,7 +172,7 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
  * failure for a transfer that then happens.
  */
 static void
-hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
+hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline, const char *reason)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	Oid			database = group->database;
@@ -186,7 +186,7 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	 */
 	if (!IsTransactionBlock() && raft_statement_depth() <= 1)
 		raft_let_index_builds_pass();
-	if (!raft_transfer_request(group, successor))
+	if (!raft_transfer_request(group, successor, reason))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("another session is transferring the leadership")));
@@ -276,20 +276,23 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 
 /*
  * Transfers the leadership from this node, waits until the new leader is known, and returns its
- * id.  If the main group is led here too, it goes first, and takes the others along.
+ * id.  If the main group is led here too, it goes first, and takes the others along.  raft_history
+ * will say that the role "requester" has called "function".
  */
 static RaftNodeId
-transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
+transfer_to(RaftGroup *group, const char *name, RaftTime deadline, const char *requester,
+			const char *function)
 {
+	const char *reason = psprintf("role \"%s\" called %s", requester, function);
 	RaftNodeId	successor = find_successor(group, name);
 	RaftNodeId	first_successor = successor;
 	RaftGroup  *first = raft_group_to_transfer(group, &first_successor);
 	RaftNodeId	leader;
 
 	if (successor != group->node_id)
-		hand_over(first, first_successor, deadline);
+		hand_over(first, first_successor, deadline, reason);
 	if (first != group && raft_group_role(first) != RAFT_LEADER)
-		hand_over(group, successor, deadline);
+		hand_over(group, successor, deadline, reason);
 	if (raft_group_role(group) != RAFT_LEADER)
 		raft_client_resign();
 	leader = raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
@@ -298,7 +301,7 @@ transfer_to(RaftGroup *group, const char *name, RaftTime deadline)
 }
 
 void
-raft_give_up_leadership(RaftGroup *group)
+raft_give_up_leadership(RaftGroup *group, const char *function)
 {
 	if (raft_group_role(group) != RAFT_LEADER || !may_others_lead(group))
 		return;
@@ -306,7 +309,8 @@ raft_give_up_leadership(RaftGroup *group)
 	/* The transfer must neither wait for this session, nor terminate it. */
 	raft_drain_leave();
 	raft_client_protect_result();
-	(void) transfer_to(group, NULL, WHILE_CATCHING_UP);
+	(void) transfer_to(group, NULL, WHILE_CATCHING_UP, GetUserNameFromId(GetSessionUserId(), false),
+					   function);
 }
 
 /*
@@ -315,7 +319,7 @@ raft_give_up_leadership(RaftGroup *group)
  * raft.transfer_for_member(), with a proof that it is a member.
  */
 RaftTransferResult
-raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
+raft_transfer_leadership(const char *name, long timeout_ms, const char *proof, const char *requester)
 {
 	RaftTime	deadline = timeout_ms < 0 ? WHILE_CATCHING_UP : raft_deadline_in(timeout_ms);
 	RaftTransferResult result = {0};
@@ -333,14 +337,17 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof)
 	group = raft_group_require();
 	if (proof != NULL)
 		(void) raft_require_membership(group, "transfer", proof);
-	query = psprintf("SELECT %s.transfer_for_member(%s, %s, '%s')", RAFT_SCHEMA,
+	if (requester == NULL)
+		requester = GetUserNameFromId(GetSessionUserId(), false);
+	query = psprintf("SELECT %s.transfer_for_member(%s, %s, '%s', %s)", RAFT_SCHEMA,
 					 name == NULL ? "NULL" : quote_literal_cstr(name),
 					 timeout_ms < 0 ? "NULL" : psprintf("'%ld ms'", timeout_ms),
-					 raft_membership_proof("transfer", group->log_id));
+					 raft_membership_proof("transfer", group->log_id), quote_literal_cstr(requester));
 	if (timeout_ms < 0)
 		(void) raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
 	if (!raft_query_leader(query, deadline, &result.forwarded))
-		result.leader = raft_group_member_name(group, transfer_to(group, name, deadline));
+		result.leader = raft_group_member_name(group, transfer_to(group, name, deadline, requester,
+																  "raft_transfer_leadership()"));
 	result.term = raft_group_term(group);
 	if (proof == NULL)			/* a follower would not pass warnings on, and waits itself */
 		await_others(group);

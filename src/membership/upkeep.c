@@ -93,7 +93,7 @@ raft_repair_node(const char *source)
 				 errhint("Wait until raft_state() shows \"running\".")));
 	if (source != NULL)			/* a misspelled name must not cost the leadership */
 		(void) raft_snapshot_find_source(repair.group, source);
-	raft_give_up_leadership(repair.group);
+	raft_give_up_leadership(repair.group, "raft_repair()");
 	do
 	{
 		raft_group_restart_now(repair.group);

@@ -45,10 +45,10 @@ CREATE FUNCTION @extschema@.raft_transfer_leadership(node text DEFAULT NULL,
 COMMENT ON FUNCTION @extschema@.raft_transfer_leadership(text, interval)
     IS 'makes another member the leader, by default the best one; on any node';
 
-CREATE FUNCTION raft.transfer_for_member(node text, timeout interval, proof text, OUT leader text,
-                                         OUT term bigint)
+CREATE FUNCTION raft.transfer_for_member(node text, timeout interval, proof text, requester text,
+                                         OUT leader text, OUT term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_transfer_leadership' LANGUAGE c;
-COMMENT ON FUNCTION raft.transfer_for_member(text, interval, text)
+COMMENT ON FUNCTION raft.transfer_for_member(text, interval, text, text)
     IS 'called on the leader by raft_transfer_leadership() of another member';
 
 CREATE FUNCTION @extschema@.raft_recover(accept_loss boolean DEFAULT false,

@@ -47,7 +47,7 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
     TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.origin_create, raft.origin_advance, raft.origin_drop TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,
                           raft.keeps_database, raft.awaits_drop
     TO PUBLIC;
@@ -75,6 +75,8 @@ GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
                           @extschema@.raft_leader(), raft.processes(), raft.database_of(integer)
     TO pg_monitor;
+GRANT SELECT ON @extschema@.raft_history TO pg_monitor;
+GRANT EXECUTE ON FUNCTION raft.leader_list() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval, boolean) TO pg_stat_scan_tables;
 

@@ -164,6 +164,8 @@ encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *writ
 			entry.clock = raft_node_next_clock(node);	/* a no-op or a forwarded command has no
 														 * time from this node yet */
 		entry.wall_clock = wall_clock;
+		if (write->source == RAFT_WRITE_NOOP)
+			raft_node_describe_election(node, &entry);
 		note_entry(node, write->first + i, &entry);
 		raft_node_note_appended(node, write->first + i, &entry);
 		node->n_padding = entry.kind == RAFT_ENTRY_PADDING ? node->n_padding + 1 : 0;
@@ -260,11 +262,11 @@ read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 }
 
 /*
- * Encodes the entries of a message that forwards commands to the leader into node->records.  They
- * have no log index yet, so they are numbered from 1.
+ * Encodes the entries of a message other than an append into node->records.  They have no log index,
+ * so they are numbered from 1.
  */
 static void
-encode_forwarded(RaftNode *node, const RaftMessage *message)
+encode_unplaced(RaftNode *node, const RaftMessage *message)
 {
 	resetStringInfo(&node->records);
 	for (uint32 i = 0; i < message->n_entries; i++)
@@ -281,17 +283,23 @@ execute_send(RaftNode *node, const RaftMessage *message)
 {
 	const char *records = NULL;
 	Size		size = 0;
-	RaftMessage with_cost;
+	RaftMessage extended = *message;
+	RaftEntry	reason = {.kind = RAFT_ENTRY_NOOP,.data = (const uint8 *) node->transfer_reason};
 
 	if (message->type == RAFT_MSG_ACCEPTED)
+		extended.accepted.cost = raft_pressure_report(node->group);
+	else if (message->type == RAFT_MSG_TRANSFER && !message->transfer.resigned)
 	{
-		with_cost = *message;
-		with_cost.accepted.cost = raft_pressure_report(node->group);
-		message = &with_cost;
+		reason.size = strlen(node->transfer_reason);
+		extended.entries = &reason;
+		extended.n_entries = 1;
+		encode_unplaced(node, &extended);
+		records = node->records.data;
+		size = node->records.len;
 	}
 	else if (message->type == RAFT_MSG_FORWARD)
 	{
-		encode_forwarded(node, message);
+		encode_unplaced(node, message);
 		raft_node_note_forwarded(node, message);
 		records = node->records.data;
 		size = node->records.len;
@@ -305,7 +313,7 @@ execute_send(RaftNode *node, const RaftMessage *message)
 		records = node->range.data;
 		size = node->range.len;
 	}
-	(void) raft_peer_send(node->peers, message, records, size);
+	(void) raft_peer_send(node->peers, &extended, records, size);
 }
 
 /* --- proposals --- */
@@ -458,7 +466,7 @@ raft_node_member_name(RaftNode *node, RaftNodeId id)
 	return name != NULL ? name : psprintf("%u", id);
 }
 
-/* Executes RAFT_ACTION_ROLE: publishes and logs a change of role, term or leader. */
+/* Executes RAFT_ACTION_ROLE: publishes a change of role, term or leader. */
 static void
 execute_role(RaftNode *node, const RaftAction *action)
 {
@@ -506,27 +514,6 @@ execute_role(RaftNode *node, const RaftAction *action)
 		else if (to == RAFT_LEADER)
 			node->status.leaderships++;
 	}
-
-	/*
-	 * log the change, but not the start of a pre-vote or election, which may fail again and again
-	 */
-	if (to == RAFT_LEADER && group->is_witness)
-		ereport(LOG,
-				(errmsg("Raft witness \"%s\" leads in term %llu until another node has the newest entries",
-						node->name, (unsigned long long) action->u.role.term)));
-	else if (to == RAFT_LEADER)
-		ereport(LOG,
-				(errmsg("Raft node \"%s\" became leader in term %llu",
-						node->name, (unsigned long long) action->u.role.term)));
-	else if (to == RAFT_FOLLOWER && leader != 0)
-		ereport(LOG,
-				(errmsg("Raft node \"%s\" follows node \"%s\" in term %llu",
-						node->name, raft_node_member_name(node, leader),
-						(unsigned long long) action->u.role.term)));
-	else if (action->u.role.from == RAFT_LEADER)
-		ereport(LOG,
-				(errmsg("Raft node \"%s\" is no longer leader in term %llu",
-						node->name, (unsigned long long) action->u.role.term)));
 }
 
 static void

@@ -490,6 +490,9 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 							row->is_witness, row->log_relation, row->log_file);
 	raft_group_set_log(group, recovery.log_id, recovery.boot_count);
 	node->log_id = recovery.log_id;
+	snprintf(node->election_reason, sizeof(node->election_reason),
+			 recovery.has_left_group ? "raft_recover() was called on node \"%s\"" :
+			 "node \"%s\" has started and found no leader", node->name);
 	node->reader = raft_log_reader_create(group->log, row->log_file);
 	raft_node_set_clock(node, recovery.clock);
 	node->visible = node->durable_applied = recovery.boot.applied;

@@ -84,9 +84,8 @@ room_above(RaftNode *node, uint64 keep)
 	return room > keep ? room - keep : 0;
 }
 
-/* Returns the bytes that ordinary proposals may use in this node's log. */
-static uint64
-own_room(RaftNode *node)
+uint64
+raft_node_own_room(RaftNode *node)
 {
 	return room_above(node, reserve(node));
 }
@@ -120,7 +119,7 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 {
 	if (may_use_reserve(kind))
 		return raft_node_receive_room(node);
-	return Min(own_room(node), quorum_room(node));
+	return Min(raft_node_own_room(node), quorum_room(node));
 }
 
 /*
@@ -141,7 +140,7 @@ raft_node_batch_room(RaftNode *node)
 	uint64		room = quorum_room(node);
 
 	return node->role == RAFT_LEADER && raft_log_is_growing(node->writer) ?
-		Min(room, own_room(node)) : room;
+		Min(room, raft_node_own_room(node)) : room;
 }
 
 /*
@@ -173,7 +172,7 @@ raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 {
 	if (may_use_reserve(kind))
 		return false;
-	if (bytes > own_room(node))
+	if (bytes > raft_node_own_room(node))
 		return raft_log_is_growing(node->writer);
 	if (bytes <= quorum_room(node))
 		return false;
@@ -296,7 +295,7 @@ drop(RaftNode *node, RaftIndex upto)
 bool
 raft_node_log_is_full(RaftNode *node)
 {
-	return own_room(node) < raft_max_command_bytes() && !raft_log_is_growing(node->writer);
+	return raft_node_own_room(node) < raft_max_command_bytes() && !raft_log_is_growing(node->writer);
 }
 
 bool

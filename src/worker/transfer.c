@@ -541,8 +541,8 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 
 	if (successor != 0)
 		ereport(LOG,
-				(errmsg("Raft node \"%s\" hands leadership over to node \"%s\"",
-						node->name, raft_node_member_name(node, successor))));
+				(errmsg("Raft node \"%s\" hands leadership over to node \"%s\": %s",
+						node->name, raft_node_member_name(node, successor), node->transfer_reason)));
 	else
 	{
 		ereport(LOG,

@@ -96,7 +96,7 @@ ok( $cluster->on_leader('INSERT INTO item VALUES (2)', $third),
 	'clients write on the successor of a leader whose disk hangs');
 
 trouble($_) foreach $cluster->names;
-is(scalar(() = slurp_file($cluster->node($third)->logfile) =~ /cannot serve clients: /g),
+is(scalar(() = slurp_file($cluster->node($third)->logfile) =~ /WARNING: .*cannot serve clients: /g),
 	1, 'a lasting fault of a disk is logged once');
 is($cluster->node($third)->psql('postgres', 'DROP TABLESPACE idle'),
 	0, 'the probes leave nothing in an unused tablespace');

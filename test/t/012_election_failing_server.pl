@@ -55,7 +55,7 @@ like(
 	qr/^unavailable: .*its server does not answer/,
 	'raft_check() tells a hanging postmaster from a member that is down');
 is( last_reason($first),
-	'the postmaster does not answer',
+	qq{leader "$first" cannot serve clients: the postmaster does not answer},
 	'pg_stat_raft_history gives a hanging postmaster as the reason of a transfer');
 
 # --- it cannot fork ---
@@ -68,7 +68,7 @@ system_or_bail(@prlimit, '--nproc=1:');
 my $next = successor($first, $third);
 system_or_bail(@prlimit, "--nproc=$processes:");
 is( last_reason($second),
-	'the postmaster cannot fork new processes',
+	qq{leader "$second" cannot serve clients: the postmaster cannot fork new processes},
 	'a leader that cannot fork hands over');
 
 # --- wraparound ---

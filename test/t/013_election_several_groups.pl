@@ -400,7 +400,7 @@ ask($preferred, 'billing', 'SELECT raft_repair()');
 ok(common_leader($preferred),
 	'the groups return to the preferred server once it can lead them all');
 moved(
-	"billing: $together; postgres: the other node has a higher priority",
+	qq{billing: $together; postgres: node "\\w" has a higher priority},
 	'each group returns to the preferred server by one transfer');
 
 if ($ENV{RAFT_LONG})

@@ -132,7 +132,7 @@ ok(!$answer->{committed}, 'a held session is closed before its transaction has b
 is(code($idle->answer),              '57P01', 'an idle session is closed by a switchover');
 is(notes('open|short|first|second'), 7,       'the new leader has all that was committed');
 like(
-	RaftManual::as_member($cluster, $leader, "SELECT raft.transfer_for_member(NULL, NULL, $_)"),
+	RaftManual::as_member($cluster, $leader, "SELECT raft.transfer_for_member(NULL, NULL, $_, NULL)"),
 	qr/^42501 .*not a member/,
 	"the members' role cannot transfer with the proof $_") foreach q{'guess'}, 'NULL';
 

@@ -144,12 +144,12 @@ $leader = $cluster->wait_leader;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$other')");
 has_history(
 	[$leader],
-	qr/^transfer $other: raft_transfer_leadership\(\) was called\nstep down $leader: .*newer term/m,
+	qr/^transfer $other: role "\S+" called raft_transfer_leadership\(\)\nstep down $leader: .*newer term/m,
 	'the old leader says why it has handed over');
 has_history(
 	[$other],
-	qr/^new leader $other: leader "$leader" hands over/m,
-	'the history of a new leader says that the old one has handed over');
+	qr/^new leader $other: role "\S+" called raft_transfer_leadership/m,
+	'the history of a new leader says why the old one has handed over');
 has_history([$away], qr/^new leader $other: $/m, 'the history of a follower names the new leader');
 
 $cluster->node($away)->safe_psql('postgres', "SELECT raft_repair('$other')");

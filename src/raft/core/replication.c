@@ -19,7 +19,10 @@
  */
 #define GIVE_UP_TIMEOUTS		120
 
-/* Returns the size of the data of an entry that was appended in this step.  A no-op has none. */
+/*
+ * Returns the size of the data of an entry that was appended in this step.  We count a no-op as empty,
+ * although the host may give it a few bytes: it is sent alone, and each peer checks its own room.
+ */
 static uint32_t
 size_in_event(const RaftCore *core, uint32_t i)
 {

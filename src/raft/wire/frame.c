@@ -88,6 +88,15 @@ decode_header(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYT
 							message, version) ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED;
 }
 
+/* Returns the number of entries that a message of this type may have. */
+static uint32_t
+max_entries(RaftMessageType type)
+{
+	if (type == RAFT_MSG_APPEND || type == RAFT_MSG_FORWARD)
+		return UINT32_MAX;
+	return type == RAFT_MSG_TRANSFER ? 1 : 0;
+}
+
 RaftDecodeResult
 raft_frame_decode(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYTES],
 				  RaftMessage *message, RaftEntry *scratch, uint32_t max_scratch)
@@ -98,8 +107,7 @@ raft_frame_decode(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID
 
 	if (result != RAFT_DECODE_OK)
 		return result;
-	if (message->n_entries >
-		(message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_FORWARD ? max_scratch : 0))
+	if (message->n_entries > max_scratch || message->n_entries > max_entries(message->type))
 		return RAFT_DECODE_MALFORMED;
 	at = raft_frame_header_size(bytes);
 	for (uint32_t i = 0; i < message->n_entries; i++)

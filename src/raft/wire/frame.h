@@ -17,6 +17,9 @@
  *		64	body
  *			records (each with its own CRC)
  *
+ * Appends and forwarded commands have records.  A transfer may have one, whose data is the reason for
+ * the transfer as text.  The core ignores that record, and it goes into no log.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef RAFT_WIRE_FRAME_H

@@ -15,15 +15,33 @@
 #include "miscadmin.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/pause.h"
+#include "replication/index_workers/index_workers.h"
 #include "replication/roles/cross_group.h"
 #include "server/group/database_label.h"
+#include "server/log/reader.h"
 #include "server/tables/applied.h"
+#include "server/tables/leaders.h"
 #include "util/injection_point.h"
 
-/* Applies the first entry of a term. */
+/*
+ * Applies the first entry of a term, and adds its leader to raft.leaders.  The entry's data is empty,
+ * or consists of the leader's name, a zero byte, and the reason for its election.
+ */
 static void
 execute_noop(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
+	const RaftEntry *entry = &item->entry;
+	const char *data = (const char *) entry->data;
+	RaftLeaderRow row = {.term = entry->term,.elected_at = raft_log_timestamp(entry->wall_clock)};
+	Size		name_size = entry->size > 0 ? strnlen(data, entry->size) + 1 : 0;
+
+	if (name_size < entry->size)
+	{
+		row.node = pstrdup(data);
+		row.reason = pnstrdup(data + name_size, entry->size - name_size);
+	}
+	raft_index_workers_forbid();	/* as before a command, which may also use a subtransaction */
+	raft_leaders_add(&row);
 	raft_chunks_track(run, index, item);
 	raft_reconciler_wake();
 }

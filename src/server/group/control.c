@@ -7,6 +7,8 @@
  */
 #include "server/group/control.h"
 
+#include "server/tables/leaders.h"
+
 /* The pending requests of one group. */
 struct RaftControl
 {
@@ -15,6 +17,8 @@ struct RaftControl
 
 	/* the node to which a transfer of leadership is requested; 0 = none */
 	pg_atomic_uint32 successor;
+	char		reason[RAFT_REASON_SIZE];	/* why that transfer was requested */
+	slock_t		mutex;			/* held to make a request, and to read its reason */
 
 	/* raft_now() time at which peers' streams end during a server shutdown; 0 = no shutdown */
 	pg_atomic_uint64 shutdown_deadline;
@@ -28,6 +32,8 @@ shmem_init(void *memory)
 	pg_atomic_init_u32(&control->compactions_wanted, 0);
 	pg_atomic_init_u32(&control->compactions_done, 0);
 	pg_atomic_init_u32(&control->successor, 0);
+	control->reason[0] = '\0';
+	SpinLockInit(&control->mutex);
 	pg_atomic_init_u64(&control->shutdown_deadline, 0);
 }
 
@@ -63,14 +69,31 @@ raft_compaction_done(RaftGroup *group, uint32 request)
 }
 
 bool
-raft_transfer_request(RaftGroup *group, uint32 successor)
+raft_transfer_request(RaftGroup *group, uint32 successor, const char *reason)
 {
+	RaftControl *control = group->control;
 	uint32		none = 0;
+	bool		is_accepted;
 
-	if (!pg_atomic_compare_exchange_u32(&group->control->successor, &none, successor))
-		return false;
-	raft_group_wake_node(group);
-	return true;
+	SpinLockAcquire(&control->mutex);
+	is_accepted = pg_atomic_compare_exchange_u32(&control->successor, &none, successor);
+	if (is_accepted)
+		strlcpy(control->reason, reason, sizeof(control->reason));
+	SpinLockRelease(&control->mutex);
+	if (is_accepted)
+		raft_group_wake_node(group);
+	return is_accepted;
+}
+
+char *
+raft_transfer_reason(RaftGroup *group)
+{
+	char	   *reason = palloc(RAFT_REASON_SIZE);
+
+	SpinLockAcquire(&group->control->mutex);
+	memcpy(reason, group->control->reason, RAFT_REASON_SIZE);
+	SpinLockRelease(&group->control->mutex);
+	return reason;
 }
 
 uint32

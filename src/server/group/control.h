@@ -36,9 +36,12 @@ extern void raft_compaction_done(RaftGroup *group, uint32 request);
 
 /*
  * Asks the node worker to hand over its leadership to "successor", a node id or RAFT_ANY_SUCCESSOR,
- * and does not wait.  Returns false if a request is pending already.
+ * and does not wait.  "reason" is for raft_history.  Returns false if a request is pending already.
  */
-extern bool raft_transfer_request(RaftGroup *group, uint32 successor);
+extern bool raft_transfer_request(RaftGroup *group, uint32 successor, const char *reason);
+
+/* Returns a palloc'd copy of the reason that was given with the last request for a transfer. */
+extern char *raft_transfer_reason(RaftGroup *group);
 
 /* Returns the successor that the pending request for a transfer names; 0 = there is no request. */
 extern uint32 raft_transfer_wanted(RaftGroup *group);

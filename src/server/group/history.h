@@ -12,6 +12,7 @@
 
 #include "nodes/pg_list.h"
 #include "server/group/group.h"
+#include "server/tables/leaders.h"
 
 typedef enum RaftHistoryKind
 {
@@ -33,7 +34,7 @@ typedef struct RaftHistoryItem
 	RaftTerm	term;
 	char		node[RAFT_MAX_NODE_NAME + 1];	/* name of the node that the event concerns; "" =
 												 * none */
-	char		reason[256];	/* why the event happened; "" = no reason given */
+	char		reason[RAFT_REASON_SIZE];	/* why the event happened; "" = no reason given */
 } RaftHistoryItem;
 
 extern const RaftGroupPart raft_history_part;

@@ -125,6 +125,7 @@ typedef struct RaftLogRecovery
 	uint64		clock;
 	RaftIndex	skip_index;		/* no entry after this index has kind RAFT_ENTRY_SKIP */
 	uint64		log_id;			/* random ID of the log, fixed at its creation */
+	bool		has_left_group; /* this start has carried out a raft_recover() */
 
 	/* how often the node has started, including now; durable when raft_log_open() returns */
 	uint64		boot_count;

@@ -176,6 +176,7 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 	{
 		raft_log_leave_group(writer, identity, bootstrap, bootstrap_size, recovery->clock);
 		raft_log_recover(writer, recovery);
+		recovery->has_left_group = true;
 	}
 
 	raft_log_begin_incarnation(writer, recovery);

@@ -71,7 +71,9 @@ raft_end_if_server_stops(RaftGroup *group)
 	end = raft_shutdown_deadline(group);
 	if (end == 0 || raft_group_role(group) == RAFT_LEADER)
 	{
-		(void) raft_transfer_request(raft_group_to_transfer(group, &any), any);
+		RaftGroup  *first = raft_group_to_transfer(group, &any);
+
+		(void) raft_transfer_request(first, any, "the leader's server is shutting down");
 		raft_shutdown_set_deadline(group, raft_now() + GRACE);
 		return;
 	}

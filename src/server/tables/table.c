@@ -126,6 +126,13 @@ const RaftTable raft_failures_table = {"failures", RAFT_DELETE_ANYBODY, COLUMNS(
 	{"failed_at", TIMESTAMPTZOID, RAFT_NOT_NULL}
 )};
 
+const RaftTable raft_leaders_table = {"leaders", RAFT_DELETE_NOBODY, COLUMNS(
+	{"term", INT8OID, RAFT_NOT_NULL},
+	{"node", TEXTOID, RAFT_NULLABLE},
+	{"elected_at", TIMESTAMPTZOID, RAFT_NOT_NULL},
+	{"reason", TEXTOID, RAFT_NULLABLE}
+)};
+
 const RaftTable raft_registered_table = {"tables", RAFT_DELETE_NOBODY, COLUMNS(
 	{"schema_name", TEXTOID, RAFT_NOT_NULL},
 	{"table_name", TEXTOID, RAFT_NOT_NULL},
@@ -230,7 +237,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
 	&raft_confirmations_table, &raft_origins_table, &raft_feeds_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
-	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table,
+	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table, &raft_leaders_table,
 };
 
 /* The result of own_schema(), or InvalidOid if it must be looked up. */

@@ -83,6 +83,7 @@ extern const RaftTable raft_feeds_table;
 extern const RaftTable raft_in_doubt_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;
+extern const RaftTable raft_leaders_table;
 extern const RaftTable raft_maintenance_table;
 extern const RaftTable raft_deferred_unlinks_table;
 extern const RaftTable raft_registered_table;

@@ -359,10 +359,7 @@ static void
 notifier_body(void *arg)
 {
 	RaftGroup  *group = arg;
-	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
 	Progress	progress = {.notified = raft_group_role_changes_notified(group)};
-
-	error_context_stack = &callback;
 
 	/* Let our hooks treat the function raft_pg.on_leader_change as if a session had called it. */
 	raft_execution.process = RAFT_PROCESS_SESSION;

@@ -35,6 +35,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "server/group/priority.h"
+#include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "util/pg_private.h"
@@ -407,9 +408,12 @@ publish_reason(RaftNode *node, const char *reason)
 	if (reason != NULL && published[0] == '\0')
 		ereport(WARNING,
 				(errmsg("Raft node \"%s\" cannot serve clients: %s", node->name, reason),
-				 errdetail("It leaves the leadership to a member that can, if there is one.")));
+				 errdetail("It leaves the leadership to a member that can, if there is one."),
+				 raft_errtrouble(RAFT_SUBJECT_AVAILABILITY)));
 	if (reason == NULL && published[0] != '\0')
-		ereport(LOG, (errmsg("Raft node \"%s\" can serve clients again", node->name)));
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" can serve clients again", node->name),
+				 raft_errevent(RAFT_SUBJECT_AVAILABILITY)));
 	raft_copy_text(published, sizeof(node->status.unavailable), reason);
 }
 

@@ -14,6 +14,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
 #include "server/group/health.h"
+#include "server/group/server_log.h"
 #include "server/group/workers.h"
 #include "worker/node.h"
 
@@ -347,8 +348,13 @@ raft_node_watch_successors(RaftNode *node)
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
 				 errdetail_internal("%s", raft_describe_successors(node->group, status,
 																   RAFT_ANY_SUCCESSOR)),
-				 errhint("See raft_check().")));
-	if (!status->no_successor && raft_log_throttle_end(&node->alone) && node->role == RAFT_LEADER)
+				 errhint("See raft_check()."),
+				 raft_errtrouble(RAFT_SUBJECT_SUCCESSORS)));
+	if (status->no_successor || !raft_log_throttle_end(&node->alone))
+		return;
+	raft_server_log_end_trouble(RAFT_SUBJECT_SUCCESSORS);
+	if (node->role == RAFT_LEADER)
 		ereport(LOG,
-				(errmsg("another member could take over from Raft node \"%s\" again", node->name)));
+				(errmsg("another member could take over from Raft node \"%s\" again", node->name),
+				 raft_errevent(RAFT_SUBJECT_SUCCESSORS)));
 }

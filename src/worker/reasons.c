@@ -14,6 +14,7 @@
 
 #include "server/group/control.h"
 #include "server/group/history.h"
+#include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "worker/node.h"
 
@@ -129,19 +130,23 @@ log_role(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 	if (action->u.role.to == RAFT_LEADER && node->group->is_witness)
 		ereport(LOG,
 				(errmsg("Raft witness \"%s\" leads in term %llu until another node has the newest entries: %s",
-						node->name, term, node->election_reason)));
+						node->name, term, node->election_reason),
+				 raft_errevent(RAFT_SUBJECT_ROLE)));
 	else if (action->u.role.to == RAFT_LEADER)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" became leader in term %llu: %s", node->name, term,
-						node->election_reason)));
+						node->election_reason),
+				 raft_errevent(RAFT_SUBJECT_ROLE)));
 	else if (action->u.role.to == RAFT_FOLLOWER && action->u.role.leader != 0)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" follows node \"%s\" in term %llu", node->name,
-						raft_node_member_name(node, action->u.role.leader), term)));
+						raft_node_member_name(node, action->u.role.leader), term),
+				 raft_errevent(RAFT_SUBJECT_ROLE)));
 	else if (action->u.role.from == RAFT_LEADER)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" is no longer leader in term %llu: %s", node->name, term,
-						step_down_reason(node, event, term))));
+						step_down_reason(node, event, term)),
+				 raft_errevent(RAFT_SUBJECT_ROLE)));
 }
 
 void

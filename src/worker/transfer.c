@@ -28,6 +28,7 @@
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/priority.h"
+#include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/net/inbox.h"
 #include "utils/timestamp.h"
@@ -542,7 +543,8 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 	if (successor != 0)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" hands leadership over to node \"%s\": %s",
-						node->name, raft_node_member_name(node, successor), node->transfer_reason)));
+						node->name, raft_node_member_name(node, successor), node->transfer_reason),
+				 raft_errevent(RAFT_SUBJECT_ROLE)));
 	else
 	{
 		ereport(LOG,

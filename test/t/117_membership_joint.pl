@@ -83,7 +83,7 @@ $cluster->eventually(
 					hint      => 1,
 					hint_term => 1))) if $append;
 		return log_of('a') =~
-		  /WARNING:  Raft node "b" has lost durable log entries\n.*matches only up to 1\./;
+		  /WARNING:  Raft node "b" has lost durable log entries.*\n.*matches only up to 1\./;
 	});
 
 # --- the leader stops, and continues alone ---

@@ -160,7 +160,7 @@ run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 ok($cluster->catch_up, 'a snapshot also helps if the entry ends the applier');
 unlike(
 	slurp_file($cluster->node($_)->logfile),
-	qr/installed a snapshot of Raft node "\w" at index (\d+)\n.*is stuck at entry \1 and takes a/s,
+	qr/installed a snapshot of Raft node "\w" at index (\d+)\b.*is stuck at entry \1 and takes a/s,
 	"$_ takes no second snapshot while its applier waits for a restart") foreach $one, $two;
 
 # --- every survivor is stuck on a transaction ---

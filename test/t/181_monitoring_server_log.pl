@@ -91,9 +91,9 @@ few($stopped, $of_error, 20, 'a stopped member logs only a few lines about refus
 few($leader, qr/Raft node "$stopped"/, 3,
 	'the leader logs only a few lines about a stopped member');
 like(
-	(lines($leader, qr/CONTEXT: /))[0] // '',
-	qr/Raft node "$leader" in database "postgres", group [0-9a-f]{32}/,
-	"a worker's log lines name node, database and group");
+	(lines($leader, qr/Raft node "$stopped"/))[-1] // '',
+	qr/\(database "postgres"\)$/,
+	"a worker's messages name its database");
 
 mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_start()');

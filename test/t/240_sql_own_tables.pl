@@ -78,7 +78,7 @@ sub refusal { return qq{table "$_[0]" can only be modified by raft_pg}; }
 sub writes_nothing
 {
 	my ($name, $process, $role, $writer) = @_;
-	my $line = qr/\] $process[^:]*: LOG:  as (\w+) has written \[(.*)\]$/m;
+	my $line = qr/\] $process[^:]*: LOG:  as (\w+) has written \[(.*)\](?: \(database .*)?$/m;
 	my $log;
 	my %calls;
 	local $Test::Builder::Level = $Test::Builder::Level + 1;

@@ -88,10 +88,7 @@ foreach my $database (qw(postgres app))
 foreach my $case ([ 'postgres', 'app', EROFS, 'Read-only' ], [ 'app', 'postgres', EIO, 'Input' ])
 {
 	my ($stopped, $running, $error, $text) = @$case;
-	my ($pid) =
-	  slurp_file($cluster->node($two)->logfile) =~
-	  /\[(\d+)\].* cannot serve clients.*\n.*\n.* in database "$stopped"/
-	  or die 'no node worker';
+	my $pid = $cluster->process_titled($two, "raft_pg node: $stopped") or die 'no node worker';
 
 	kill 'STOP', $pid;
 	trouble($two, 'pg_wal/pgsql_tmp', $error);

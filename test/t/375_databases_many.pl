@@ -10,10 +10,12 @@ use RaftDatabases;
 use Test::More;
 
 my @databases = ('app', map { "tenant$_" } 2 .. 32);
-my $cluster   = RaftDatabases->new(
+
+# With debug1, each database logs its own elections, which this script counts.
+my $cluster = RaftDatabases->new(
 	fast_logins    => 1,
 	reuse_sessions => 0,
-	settings       => { 'raft_pg.max_groups' => 256, fsync => 'off' });
+	settings       => { 'raft_pg.max_groups' => 256, fsync => 'off', log_min_messages => 'debug1' });
 my $leader = $cluster->start;
 my ($one, $two) = $cluster->others($leader);
 

@@ -244,10 +244,8 @@ static void
 adopter_body(void *arg)
 {
 	RaftGroup  *group = arg;
-	ErrorContextCallback context = {error_context_stack, raft_group_error_context, group};
 	RaftAdoptionStage stage;
 
-	error_context_stack = &context;
 	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("synchronous_commit", "off", PGC_SUSET, PGC_S_OVERRIDE);
 

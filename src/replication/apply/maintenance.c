@@ -130,9 +130,7 @@ static void
 maintenance_body(void *arg)
 {
 	RaftGroup  *group = arg;
-	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
 
-	error_context_stack = &callback;
 	raft_force_applier_settings();
 	raft_watchdog_watches_calls = true;
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);

@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/indexes/function_settings.h"
+#include "server/group/server_log.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
@@ -376,6 +377,7 @@ give_up(void)
 static void
 worker_body(void *arg)
 {
+	raft_server_log_attach(raft_group_find_unlocked(MyDatabaseId));
 	raft_execution.process = RAFT_PROCESS_APPLIER;
 	raft_force_applier_settings();
 	entered_context = AllocSetContextCreate(TopMemoryContext, "raft_pg index settings", ALLOCSET_SMALL_SIZES);

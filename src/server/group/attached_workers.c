@@ -11,6 +11,7 @@
 
 #include "miscadmin.h"
 #include "server/group/database_label.h"
+#include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
@@ -124,20 +125,10 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 	slot = (int) (group - raft_shared->groups);
 	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
 	raft_crashloop_enter(database);
+	if (kind != RAFT_WORKER_RECONCILER) /* its messages are about other databases */
+		raft_server_log_attach(group);
 	ConditionVariableBroadcast(&group->state_cv);
 	return group;
-}
-
-void
-raft_group_error_context(void *arg)
-{
-	const RaftGroup *group = arg;
-	char		id[2 * RAFT_GROUP_ID_BYTES + 1];
-
-	for (int i = 0; i < RAFT_GROUP_ID_BYTES; i++)
-		snprintf(id + 2 * i, 3, "%02x", group->group_id[i]);
-	errcontext("Raft node \"%s\" in database \"%s\", group %s",
-			   group->node_name, group->database_name, id);
 }
 
 bool

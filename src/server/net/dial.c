@@ -10,6 +10,7 @@
 
 #include <netdb.h>
 
+#include "server/group/server_log.h"
 #include "server/net/link.h"
 #include "server/net/stream_error.h"
 
@@ -335,7 +336,7 @@ begin_streaming(RaftLink *link, RaftTime now)
 
 	/* If streams keep breaking soon after they open, do not log every new one. */
 	if (!link->logged_open)
-		ereport(LOG, (errmsg("stream to Raft node \"%s\" is open", link->name)));
+		ereport(LOG, (errmsg("stream to Raft node \"%s\" is open", link->name), raft_errevent(link->name)));
 	link->logged_open = true;
 }
 

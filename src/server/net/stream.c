@@ -36,6 +36,7 @@
 
 #include "server/group/database_label.h"
 #include "server/group/node_label.h"
+#include "server/group/server_log.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
 #include "server/net/peer.h"
@@ -447,6 +448,7 @@ run_stream(RaftStream *stream)
 {
 	stream->entries = palloc(sizeof(RaftEntry) * RAFT_MAX_MESSAGE_ENTRIES);
 	raft_crashloop_enter(MyDatabaseId);
+	raft_server_log_attach(stream->group);
 
 	PopActiveSnapshot();
 	leave_transaction();
@@ -465,6 +467,7 @@ run_stream(RaftStream *stream)
 	stream_loop(stream);
 	raft_high_water_store(&stream->marks);
 	finish_stream(stream);
+	raft_server_log_attach(NULL);
 	ExitOnAnyError = false;
 	pgstat_report_activity(STATE_RUNNING, NULL);
 	enter_transaction();

@@ -71,8 +71,8 @@ remove_self(RaftGroup *group)
 	}
 	answer.name = leader->name;
 	answer.conninfo = leader->conninfo;
-	answer.query = psprintf("SELECT %s.dismiss('%s')", RAFT_SCHEMA,
-							raft_membership_proof("dismiss", group->log_id));
+	answer.query = "SELECT " RAFT_SCHEMA ".dismiss($1)";
+	answer.secret = raft_membership_proof("dismiss", group->log_id);
 	raft_ask_members(&answer, 1, pstrdup(group->node_name),
 					 raft_wait_timeout_ms > 0 ? raft_wait_timeout_ms : INT_MAX);
 

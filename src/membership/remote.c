@@ -125,7 +125,7 @@ ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int
 
 /* Executes a query on the leader and returns true.  Returns false if this node is the leader. */
 bool
-raft_query_leader(const char *query, RaftTime deadline, const char **result)
+raft_query_leader(const char *query, const char *secret, RaftTime deadline, const char **result)
 {
 	RaftGroup  *group = raft_group_require();
 	RaftNodeId	leader = raft_require_known_leader(group, deadline);
@@ -148,6 +148,7 @@ raft_query_leader(const char *query, RaftTime deadline, const char **result)
 	 */
 	(void) ask(&answer, "SELECT pg_catalog.set_config('client_connection_check_interval', '100', false)",
 			   true, group->node_name, raft_connect_timeout_ms);
+	answer.secret = secret;
 	*result = ask(&answer, query, false, group->node_name,
 				  left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 

@@ -40,9 +40,11 @@ extern void raft_ask_self(RaftAnswer *answer);
 /*
  * Executes a query on the leader if that is another node, and returns true; *result is then the
  * query's first value, as text, or NULL.  "deadline" is a time by raft_now(), or 0 for none.
- * Returns false, and executes nothing, if this node leads.  Raises the leader's errors.
+ * Returns false, and executes nothing, if this node leads.  Raises the leader's errors.  "secret"
+ * is the value of the query's parameter, or NULL if it has none.
  */
-extern bool raft_query_leader(const char *query, RaftTime deadline, const char **result);
+extern bool raft_query_leader(const char *query, const char *secret, RaftTime deadline,
+							  const char **result);
 
 /*
  * Returns the name of the member for which raft_membership_proof() gives this proof.  Raises ERROR

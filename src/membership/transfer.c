@@ -12,6 +12,7 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "mb/pg_wchar.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -275,6 +276,18 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 }
 
 /*
+ * Returns the name of the session's role, for raft_history.  The role may have been dropped, or named in
+ * a database with another encoding.  That must not make a transfer fail, so we then return "?".
+ */
+static const char *
+session_role_name(void)
+{
+	const char *name = GetUserNameFromId(GetSessionUserId(), true);
+
+	return name != NULL && pg_verifymbstr(name, strlen(name), true) ? name : "?";
+}
+
+/*
  * Transfers the leadership from this node, waits until the new leader is known, and returns its
  * id.  If the main group is led here too, it goes first, and takes the others along.  raft_history
  * will say that the role "requester" has called "function".
@@ -309,8 +322,7 @@ raft_give_up_leadership(RaftGroup *group, const char *function)
 	/* The transfer must neither wait for this session, nor terminate it. */
 	raft_drain_leave();
 	raft_client_protect_result();
-	(void) transfer_to(group, NULL, WHILE_CATCHING_UP, GetUserNameFromId(GetSessionUserId(), false),
-					   function);
+	(void) transfer_to(group, NULL, WHILE_CATCHING_UP, session_role_name(), function);
 }
 
 /*
@@ -338,14 +350,15 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof, c
 	if (proof != NULL)
 		(void) raft_require_membership(group, "transfer", proof);
 	if (requester == NULL)
-		requester = GetUserNameFromId(GetSessionUserId(), false);
-	query = psprintf("SELECT %s.transfer_for_member(%s, %s, '%s', %s)", RAFT_SCHEMA,
+		requester = session_role_name();
+	query = psprintf("SELECT %s.transfer_for_member(%s, %s, $1, %s)", RAFT_SCHEMA,
 					 name == NULL ? "NULL" : quote_literal_cstr(name),
 					 timeout_ms < 0 ? "NULL" : psprintf("'%ld ms'", timeout_ms),
-					 raft_membership_proof("transfer", group->log_id), quote_literal_cstr(requester));
+					 quote_literal_cstr(requester));
 	if (timeout_ms < 0)
 		(void) raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));
-	if (!raft_query_leader(query, deadline, &result.forwarded))
+	if (!raft_query_leader(query, raft_membership_proof("transfer", group->log_id), deadline,
+						   &result.forwarded))
 		result.leader = raft_group_member_name(group, transfer_to(group, name, deadline, requester,
 																  "raft_transfer_leadership()"));
 	result.term = raft_group_term(group);

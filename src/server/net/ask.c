@@ -250,6 +250,15 @@ advance_resolving(Asking *asking, Question *question)
 
 /* --- querying --- */
 
+/* Passes answer->query to libpq, with its parameter if it has one.  Returns false if that fails. */
+static bool
+submit_query(PGconn *conn, const RaftAnswer *answer)
+{
+	if (answer->secret == NULL)
+		return PQsendQuery(conn, answer->query) == 1;
+	return PQsendQueryParams(conn, answer->query, 1, NULL, &answer->secret, NULL, NULL, 0) == 1;
+}
+
 /*
  * Sends the query on a connection that has just been established, unless the server has failed to prove
  * its membership.  If there is no query, stores the connection in the RaftAnswer and marks this member
@@ -273,8 +282,7 @@ send_query(Question *question)
 		question->state = ASK_DONE;
 		return;
 	}
-	if (PQsetnonblocking(question->conn, 1) != 0 ||
-		PQsendQuery(question->conn, question->answer->query) != 1)
+	if (PQsetnonblocking(question->conn, 1) != 0 || !submit_query(question->conn, question->answer))
 	{
 		failed(question, PQerrorMessage(question->conn));
 		return;
@@ -527,7 +535,7 @@ raft_answer_text(const RaftAnswer *answer, int column)
 void
 raft_ask_ahead(RaftAnswer *answer)
 {
-	if (PQsendQuery(answer->connection, answer->query) != 1)
+	if (!submit_query(answer->connection, answer))
 		answer->error = pstrdup(PQerrorMessage(answer->connection));
 }
 

@@ -32,6 +32,9 @@ typedef struct RaftAnswer
 	/* NULL = only connect, and leave the connection open in "connection" */
 	const char *query;
 
+	/* Unless NULL, the value of the query's parameter $1, which appears in no server log or view. */
+	const char *secret;
+
 	/* true = after a successful query, leave the connection open in "connection" */
 	bool		keep;
 

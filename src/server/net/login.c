@@ -54,10 +54,11 @@ static int	max_clients;
  * Event triggers are off because a login trigger (PostgreSQL 17) may write a replicated table.
  * Only the leader can do that, so no stream to a follower could ever be opened.
  * raft_pg.wait_timeout is forced here but not in the node worker, where it says how long clients
- * wait for room in the logs.
+ * wait for room in the logs.  Parameters are not logged, because they are secrets (RaftAnswer.secret).
  */
 static const RaftSetting member_settings[] = {
-	{"event_triggers", "off"}, {"raft_pg.wait_timeout", "30s"}, {NULL}
+	{"event_triggers", "off"}, {"raft_pg.wait_timeout", "30s"},
+	{"log_parameter_max_length", "0"}, {"log_parameter_max_length_on_error", "0"}, {NULL}
 };
 
 bool

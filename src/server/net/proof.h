@@ -22,7 +22,7 @@ struct RaftGroup;
  * Returns a proof of membership: a hash, in hexadecimal, of "purpose" (the name of an operation)
  * and of a member's log id, the random number that identifies its Raft log.  Only members know log
  * ids, so the hash proves that a call comes from a member.  The log id itself is not sent, because
- * statements may end up in the server log, and a connection may lead to a stranger.
+ * a connection may lead to a stranger.  Send the proof as RaftAnswer.secret, to keep it out of logs.
  */
 extern char *raft_membership_proof(const char *purpose, uint64 log_id);
 

@@ -119,7 +119,8 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 			appendStringInfo(&text, "%snode \"%s\", which %s", text.len > 0 ? "; " : "waiting for ",
 							 answers[i].name, obstacle);
 		if (answers[i].error != NULL && !answers[i].is_not_ready)
-			appendStringInfo(causes, "%s%s", causes->len > 0 ? "; " : "", answers[i].error);
+			appendStringInfo(causes, "%sNode \"%s\": %s", causes->len > 0 ? "; " : "", answers[i].name,
+							 answers[i].error);
 	}
 	if (exists)
 		ereport(ERROR,

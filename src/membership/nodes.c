@@ -8,11 +8,14 @@
  */
 #include "postgres.h"
 
+#include "commands/dbcommands.h"
 #include "membership/members.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
+#include "miscadmin.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
+#include "utils/lsyscache.h"
 
 /*
  * The query that asks a database which node of which group it is.  A node that has failed counts as
@@ -80,6 +83,10 @@ raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline)
 	RaftMemberRequest request = {.kind = RAFT_MEMBER_REMOVE,.name = pstrdup(name)};
 
 	change_and_wait(group, &request, deadline);
+	ereport(LOG,
+			(errmsg("Raft node \"%s\" was removed from the group of database \"%s\"", request.name,
+					get_database_name(MyDatabaseId)),
+			 errhidestmt(true)));
 }
 
 /*

@@ -218,7 +218,7 @@ handle_interrupts(RaftStream *stream)
 	if (raft_inbox_closed(stream->inbox))
 		ereport(ERROR,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
-				 errmsg("the Raft group of this database has stopped")));
+				 errmsg("Raft node \"%s\" has stopped", stream->recipient)));
 	if (raft_inbox_lost(stream->inbox))
 		ereport(ERROR,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),

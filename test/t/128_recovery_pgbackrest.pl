@@ -127,6 +127,8 @@ is((perform('Restore to a point in time', steps => [3], @chosen))[0],
 	'paused', 'a recovery pauses at its target, as the manual says');
 is(words($chosen), $wanted,
 	'a restored server has the commits of both leaders, and not the mistake');
+is(run($chosen, 'SELECT node FROM raft_history ORDER BY term DESC LIMIT 1'),
+	$chosen, 'a restored backup has the history of leaders');
 like((perform('Restore to a point in time', steps => [4], @chosen))[0],
 	qr/^visible\|/m, "raft_recover() keeps what is visible after pgBackRest's restore");
 run($chosen, q{INSERT INTO item (word, n) VALUES ('restored', 1)});

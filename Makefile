@@ -80,13 +80,20 @@ REGRESS_PREP = server-preloads
 # The sessions of these tests outlast the leaderships of their groups.
 installcheck: export PGOPTIONS += -c raft_pg.keep_session=on
 
-EXTRA_CLEAN = build
+EXTRA_CLEAN = build $(queries)
 
 include $(PGXS)
 
 # The script of CREATE EXTENSION consists of the files in src/sql, in the order of their names.
 $(DATA_built): $(sort $(wildcard $(srcdir)/src/sql/*.sql))
 	cat $^ >$@
+
+# The long queries of raft_check() are files of their own, and become string literals of the library.
+queries = src/status/server_facts.inc src/status/compare_facts.inc
+src/status/facts.o: $(queries)
+$(queries): %.inc: %.sql
+	@mkdir -p $(@D)
+	sed -e 's/[\\"]/\\&/g' -e 's/.*/"&\\n"/' $< >$@
 
 # Debian's PGXS does not track header dependencies.
 $(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/src/*/*/*.h $(srcdir)/test/unit/host/*.h)

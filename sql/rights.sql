@@ -80,16 +80,14 @@ SELECT * FROM raft.failures;
 RESET ROLE;
 
 -- others can use raft_cluster through a SECURITY DEFINER function of the monitoring role
-CREATE FUNCTION monitoring(OUT cluster text, OUT report text) LANGUAGE plpgsql SECURITY DEFINER AS $$
+CREATE FUNCTION monitoring(OUT cluster text) LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN
     SELECT node || ' ' || state INTO cluster FROM raft_cluster;
-    SELECT node || ' ' || state INTO report FROM raft.own_report();
 END
 $$;
 ALTER FUNCTION monitoring() OWNER TO regress_raft_monitor;
 SET ROLE regress_raft_nobody;
 SELECT * FROM monitoring();
-SELECT * FROM raft.own_report();
 RESET ROLE;
 DROP FUNCTION monitoring;
 

@@ -43,6 +43,7 @@
 #include "session/termination.h"
 #include "session/relay.h"
 #include "session/residents.h"
+#include "status/status.h"
 #include "twophase/twophase.h"
 #include "util/after_commit.h"
 #include "util/pg_private.h"
@@ -85,7 +86,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_control_part, &log_part, &inboxes_part, &raft_slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
-	&raft_worker_failures_part, &raft_twophase_part
+	&raft_worker_failures_part, &raft_twophase_part, &raft_inspection_part
 };
 
 /*

@@ -274,7 +274,7 @@ copy_server()
 copy_sources()
 {
     mkdir "$1"
-    (cd "$top" && tar -c --exclude=./.git --exclude='*.o' --exclude='*.so' --exclude='*.bc' \
+    (cd "$top" && tar -c --exclude=./.git --exclude='*.o' --exclude='*.so' --exclude='*.bc' --exclude='*.inc' \
         --exclude=./build --exclude=./tmp_check --exclude='./raft_pg--*.sql' . ) | tar -x -C "$1" --no-same-owner
     [ -z "$server_user" ] || chown -R "$server_user" "$1"
 }

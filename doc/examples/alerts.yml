@@ -18,7 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.database }}: No node takes writes'
-          description: See pg_stat_raft_cluster on any node that is up.
+          description: See raft_cluster on any node that is up.
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftnoleader
 
       - alert: RaftNobodyCanTakeOver

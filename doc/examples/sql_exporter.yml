@@ -39,7 +39,7 @@ jobs:
           SELECT group_id::text, node,
                  CASE WHEN replay_lag_entries IS NULL THEN 0
                      ELSE coalesce(extract(epoch FROM takeover_time)::float8, 'Infinity') END AS seconds
-              FROM raft.own_report() WHERE group_id IS NOT NULL
+              FROM raft.report() WHERE group_id IS NOT NULL
 
       - name: raft_log_bytes
         help: Size of this node's log

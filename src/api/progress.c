@@ -9,9 +9,11 @@
 #include "postgres.h"
 
 #include "api/row.h"
+#include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
 #include "util/pg_private.h"
+#include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_snapshots);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_blocks);
@@ -35,16 +37,16 @@ raft_sql_database_of(PG_FUNCTION_ARGS)
 
 /*
  * Adds the row for the Raft snapshot that this node is receiving or, if none is in progress, for
- * the last one, which has failed.  The remaining time is estimated from the speed so far.
+ * the last one, which has failed.
  */
 static void
-put_received(FunctionCallInfo fcinfo, const RaftSnapshotStatus *status, TimestampTz now)
+put_received(FunctionCallInfo fcinfo, Oid database, const RaftSnapshotStatus *status, TimestampTz now)
 {
-	bool		has_speed = status->is_running && status->copying != 0 && status->bytes_done != 0;
-	double		left = (double) status->bytes - (double) status->bytes_done;
+	int64		left = raft_snapshot_time_left(status);
 	Row			row = {0};
 
 	add(&row, Int32GetDatum(status->pid), !status->is_running);
+	add_text(&row, get_database_name(database));
 	add_text(&row, "receiving");
 	add_text(&row, status->source);
 	add_text(&row, status->is_running ? raft_snapshot_phase_name(status->phase) : NULL);
@@ -55,10 +57,9 @@ put_received(FunctionCallInfo fcinfo, const RaftSnapshotStatus *status, Timestam
 	add_number(&row, status->bytes);
 	add(&row, TimestampTzGetDatum(status->started), false);
 	add_interval(&row, now - status->started, !status->is_running);
-	add_interval(&row, has_speed ? (int64) ((now - status->copying) * left / status->bytes_done) : 0,
-				 !has_speed);
+	add_interval(&row, left, left < 0);
 	add_number(&row, status->failed);
-	add(&row, CStringGetTextDatum(status->error.message), status->error.sqlstate == 0);
+	add_text(&row, status->error.sqlstate != 0 ? raft_text_of_database(status->error.message, database) : NULL);
 	add(&row, TimestampTzGetDatum(status->failed_at), status->error.sqlstate == 0);
 	put_row(fcinfo, &row);
 }
@@ -68,11 +69,12 @@ put_received(FunctionCallInfo fcinfo, const RaftSnapshotStatus *status, Timestam
  * because only the receiving node knows how far the transfer has come.
  */
 static void
-put_served(FunctionCallInfo fcinfo, const RaftServed *served, TimestampTz now)
+put_served(FunctionCallInfo fcinfo, Oid database, const RaftServed *served, TimestampTz now)
 {
 	Row			row = {0};
 
 	add(&row, Int32GetDatum(served->pid), false);
+	add_text(&row, get_database_name(database));
 	add_text(&row, "sending");
 	add(&row, CStringGetTextDatum(served->reader), false);
 	add_nulls(&row, 1);
@@ -84,26 +86,34 @@ put_served(FunctionCallInfo fcinfo, const RaftServed *served, TimestampTz now)
 	put_row(fcinfo, &row);
 }
 
-/* raft.snapshots() returns the rows of the view pg_stat_progress_raft_snapshot. */
+/*
+ * raft.snapshots() returns the rows of the view pg_stat_progress_raft_snapshot.  In the main database, it
+ * covers the whole server.
+ */
 Datum
 raft_sql_snapshots(PG_FUNCTION_ARGS)
 {
 	TimestampTz now = GetCurrentTimestamp();
-	RaftGroup  *group = raft_my_group();
-	RaftSnapshotStatus status;
-	RaftServed	served[RAFT_MAX_SERVED];
 
+	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
-	if (group == NULL)
-		return (Datum) 0;
-	raft_snapshot_get_status(group, &status);
-	if (status.database == MyDatabaseId && (status.is_running || status.error.sqlstate != 0))
-		put_received(fcinfo, &status, now);
-	raft_snapshot_get_served(group, served);
-	for (int i = 0; i < RAFT_MAX_SERVED; i++)
+	foreach_oid(database, raft_is_main_database() ? raft_server_databases() : list_make1_oid(MyDatabaseId))
 	{
-		if (served[i].pid != 0)
-			put_served(fcinfo, &served[i], now);
+		RaftGroup  *group = raft_group_find(database);
+		RaftSnapshotStatus status;
+		RaftServed	served[RAFT_MAX_SERVED];
+
+		if (group == NULL)
+			continue;
+		raft_snapshot_get_status(group, &status);
+		if (status.database == database && (status.is_running || status.error.sqlstate != 0))
+			put_received(fcinfo, database, &status, now);
+		raft_snapshot_get_served(group, served);
+		for (int i = 0; i < RAFT_MAX_SERVED; i++)
+		{
+			if (served[i].pid != 0)
+				put_served(fcinfo, database, &served[i], now);
+		}
 	}
 	return (Datum) 0;
 }

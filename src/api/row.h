@@ -11,6 +11,7 @@
 #include "server/group/health.h"
 #include "server/group/status.h"
 #include "server/log/log.h"
+#include "status/status.h"
 #include "util/result.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -67,17 +68,6 @@ add_nulls(Row *row, int n)
 		add(row, (Datum) 0, true);
 }
 
-/*
- * Appends the text column "state" of raft_state() and pg_stat_raft.  For a running group it shows
- * the node's health, or "stale" if the node worker has not woken up when it was due to.
- */
-static inline void
-add_state(Row *row, RaftGroupState state, const RaftLeadership *leadership, RaftHealth health)
-{
-	add_text(row, state != RAFT_GROUP_RUNNING ? raft_group_state_name(state) :
-			 leadership->stale ? "stale" : raft_health_name(health));
-}
-
 /* Adds the row to the result of a set-returning function, which has called InitMaterializedSRF(). */
 static inline void
 put_row(FunctionCallInfo fcinfo, Row *row)
@@ -103,20 +93,14 @@ add_interval(Row *row, int64 microseconds, bool isnull)
 	add(row, IntervalPGetDatum(interval), isnull);
 }
 
-/*
- * Appends and returns the age of the first log entry after "reached", by the clock that stamps the
- * entries.  It is zero if "goal" is reached, and null if that entry is no longer in the log.
- */
+/* Appends raft_entry_age(), or null if that is unknown.  Returns the age, or 0 if it is unknown. */
 static inline int64
 add_age(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached, RaftIndex goal)
 {
-	RaftEntry	first;
-	bool		found = reached < goal &&
-		raft_log_get_entry(group->log, group->log_file, reached + 1, &first);
-	int64		age = found ? raft_now() + status->clock_offset - first.clock : 0;
+	int64		age = raft_entry_age(group, status, reached, goal);
 
-	add_interval(row, age, reached < goal && !found);
-	return age;
+	add_interval(row, age, age < 0);
+	return Max(age, 0);
 }
 
 /*

@@ -149,7 +149,7 @@ add_identity(Row *row, RaftGroup *group, const RaftLeadership *leadership, RaftH
 	}
 	else
 		add_nulls(row, 3);
-	add_state(row, raft_group_get_state(group, NULL, NULL), leadership, health);
+	add_text(row, raft_node_state_name(raft_group_get_state(group, NULL, NULL), leadership, health));
 }
 
 /* Appends the columns of pg_stat_raft about the node's role, its leader, and its log. */
@@ -176,11 +176,8 @@ add_consensus(Row *row, RaftGroup *group, const RaftLeadership *leadership,
 	else
 	{
 		int64		age = add_lag(row, group, status, applier->visible, status->commit);
-		uint64		bytes = age == 0 ? 0 :	/* the log may not even be open yet */
-			raft_log_bytes_from(group->log, group->log_file, applier->visible + 1);
 
-		add_interval(row, age == 0 ? 0 : raft_applying_estimate(group, bytes, age),
-					 status->health >= RAFT_UNAVAILABLE);
+		add_interval(row, raft_replay_remaining(group, applier->visible, age), status->health >= RAFT_UNAVAILABLE);
 	}
 	add_number(row, status->floor);
 	add_number(row, status->log_bytes);

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * verification.c
- *	  The SQL-callable functions on which raft_verify(), raft_check() and raft_cluster are built.
+ *	  raft_verify(), raft_check() and raft_cluster, and the SQL-callable functions on which they are built.
  *
- * Those three are written in SQL.  Most of the work of the functions here is done in src/verify.
+ * Most of the work is done in src/verify and src/status.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,6 +11,7 @@
 
 #include "api/arguments.h"
 #include "catalog/pg_type.h"
+#include "membership/remote.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "replication/ddl/libraries.h"
@@ -20,6 +21,7 @@
 #include "server/group/node_label.h"
 #include "server/tables/table.h"
 #include "session/preconditions.h"
+#include "status/status.h"
 #include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/lsyscache.h"
@@ -31,18 +33,19 @@
 RAFT_SQL_FUNCTION(raft_sql_ask_checksums);
 RAFT_SQL_FUNCTION(raft_sql_expect_checksums);
 RAFT_SQL_FUNCTION(raft_sql_own_checksums);
-RAFT_SQL_FUNCTION(raft_sql_ask_facts);
-RAFT_SQL_FUNCTION(raft_sql_ask_findings);
-RAFT_SQL_FUNCTION(raft_sql_ask_templates);
+RAFT_SQL_FUNCTION(raft_sql_verify);
+RAFT_SQL_FUNCTION(raft_sql_check);
+RAFT_SQL_FUNCTION(raft_sql_facts);
 RAFT_SQL_FUNCTION(raft_sql_locales);
 RAFT_SQL_FUNCTION(raft_sql_files_preload_library);
 RAFT_SQL_FUNCTION(raft_sql_why_waiting);
 RAFT_SQL_FUNCTION(raft_sql_is_node);
-RAFT_SQL_FUNCTION(raft_sql_may_have_rows);
 RAFT_SQL_FUNCTION(raft_sql_has_library);
 RAFT_SQL_FUNCTION(raft_sql_library_version);
 RAFT_SQL_FUNCTION(raft_sql_may_ask);
+RAFT_SQL_FUNCTION(raft_sql_report);
 RAFT_SQL_FUNCTION(raft_sql_cluster);
+RAFT_SQL_FUNCTION(raft_sql_cluster_nodes);
 RAFT_SQL_FUNCTION(raft_sql_is_main);
 RAFT_SQL_FUNCTION(raft_sql_role_digests);
 
@@ -55,6 +58,23 @@ begin_result(FunctionCallInfo fcinfo)
 {
 	InitMaterializedSRF(fcinfo, 0);
 	return (ReturnSetInfo *) fcinfo->resultinfo;
+}
+
+/*
+ * Returns these rows of text as the result of a set-returning function.  The library of a later version may
+ * have more columns than the function's declaration, until the extension is updated.
+ */
+static Datum
+return_rows(FunctionCallInfo fcinfo, const RaftAnswer *rows)
+{
+	ReturnSetInfo *result = begin_result(fcinfo);
+	AttInMetadata *input = TupleDescGetAttInMetadata(result->setDesc);
+
+	if (rows->n_rows > 0 && rows->n_columns < result->setDesc->natts)
+		elog(ERROR, "a row of %d columns does not fit a result of %d", rows->n_columns, result->setDesc->natts);
+	for (int i = 0; i < rows->n_rows; i++)
+		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(input, (char **) raft_answer_row(rows, i)));
+	return (Datum) 0;
 }
 
 /* --- raft_verify() --- */
@@ -91,47 +111,42 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 	return (Datum) 0;
 }
 
+/* raft_verify(timeout, indexes) compares the members.  In the main database, it covers all databases. */
+Datum
+raft_sql_verify(PG_FUNCTION_ARGS)
+{
+	return return_rows(fcinfo, raft_verify(timeout_arg(fcinfo, 0), bool_arg(fcinfo, 1)));
+}
+
 /* --- raft_check() and raft_cluster --- */
 
-/* Has "ask" fill the result of a function whose argument is an array of names. */
-static Datum
-ask_by_name(FunctionCallInfo fcinfo, void (*ask) (ReturnSetInfo *, const Datum *, int))
+Datum
+raft_sql_check(PG_FUNCTION_ARGS)
 {
-	Datum	   *names;
-	int			n;
+	return return_rows(fcinfo, raft_check());
+}
 
+/* raft.facts(whole_server) returns what raft_check() on another server needs to know about this one. */
+Datum
+raft_sql_facts(PG_FUNCTION_ARGS)
+{
 	raft_require_preload();
-	deconstruct_array(PG_GETARG_ARRAYTYPE_P(0), TEXTOID, -1, false, TYPALIGN_INT, &names, NULL, &n);
-	ask(begin_result(fcinfo), names, n);
-	return (Datum) 0;
-}
-
-/* raft.ask_facts(nodes) returns the rows of raft.facts() from each member named in the array. */
-Datum
-raft_sql_ask_facts(PG_FUNCTION_ARGS)
-{
-	return ask_by_name(fcinfo, raft_ask_facts);
-}
-
-/* raft.ask_findings(databases) returns the rows of raft.findings() from each of these databases. */
-Datum
-raft_sql_ask_findings(PG_FUNCTION_ARGS)
-{
-	return ask_by_name(fcinfo, raft_ask_findings);
-}
-
-/* raft.ask_templates(nodes) returns facts about template1 from each member named in the array. */
-Datum
-raft_sql_ask_templates(PG_FUNCTION_ARGS)
-{
-	return ask_by_name(fcinfo, raft_ask_templates);
+	raft_check_may_ask();
+	return return_rows(fcinfo, raft_own_facts(PG_GETARG_BOOL(0)));
 }
 
 /* raft.locales(names) says which of these locales, and of those that the system lists, can be loaded. */
 Datum
 raft_sql_locales(PG_FUNCTION_ARGS)
 {
-	return ask_by_name(fcinfo, raft_list_locales);
+	List	   *names = NIL;
+	Datum	   *elements;
+	int			n;
+
+	deconstruct_array(PG_GETARG_ARRAYTYPE_P(0), TEXTOID, -1, false, TYPALIGN_INT, &elements, NULL, &n);
+	for (int i = 0; i < n; i++)
+		names = lappend(names, TextDatumGetCString(elements[i]));
+	return return_rows(fcinfo, raft_list_locales(names));
 }
 
 /* raft.files_preload_library() returns true if the configuration files have raft_pg preloaded. */
@@ -167,12 +182,6 @@ Datum
 raft_sql_is_node(PG_FUNCTION_ARGS)
 {
 	PG_RETURN_BOOL(raft_database_is_member(PG_GETARG_OID(0)));
-}
-
-Datum
-raft_sql_may_have_rows(PG_FUNCTION_ARGS)
-{
-	PG_RETURN_BOOL(raft_may_have_rows(PG_GETARG_OID(0)));
 }
 
 /*
@@ -212,13 +221,26 @@ raft_sql_may_ask(PG_FUNCTION_ARGS)
 	PG_RETURN_BOOL(true);
 }
 
-/* raft.cluster() returns the rows of pg_stat_raft_cluster, one for each member. */
+/* raft.report(whole_server) describes this database's node, or all nodes of this server, to another member. */
+Datum
+raft_sql_report(PG_FUNCTION_ARGS)
+{
+	raft_check_may_ask();
+	return return_rows(fcinfo, raft_own_report(PG_GETARG_BOOL(0)));
+}
+
+/* raft.cluster() returns the rows of raft_cluster, one for each server. */
 Datum
 raft_sql_cluster(PG_FUNCTION_ARGS)
 {
-	raft_require_preload();
-	raft_ask_reports(begin_result(fcinfo));
-	return (Datum) 0;
+	return return_rows(fcinfo, raft_cluster_servers());
+}
+
+/* raft.cluster_nodes() returns the rows of pg_stat_raft_cluster, one for each server and database. */
+Datum
+raft_sql_cluster_nodes(PG_FUNCTION_ARGS)
+{
+	return return_rows(fcinfo, raft_cluster_nodes());
 }
 
 /* --- roles --- */

@@ -74,6 +74,12 @@ extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMe
 /* Returns this server's connection string according to the settings, or raises an ERROR. */
 extern char *raft_listed_conninfo(void);
 
+/*
+ * Returns the connection string for the current database at a valid address of raft_split_listed_member(),
+ * with the options of raft_pg.member_options.
+ */
+extern char *raft_listed_conninfo_for(const char *uri);
+
 /* Returns true if raft_pg.databases is '*', and the current database is not the main one. */
 extern bool raft_follows_main_database(void);
 

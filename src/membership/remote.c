@@ -78,9 +78,17 @@ raft_execute(const char *statements)
 void
 raft_ask_self(RaftAnswer *answer)
 {
+	raft_ask_self_about(answer, NULL);
+}
+
+void
+raft_ask_self_about(RaftAnswer *answer, EphemeralNamedRelation relation)
+{
 	MemoryContext context = CurrentMemoryContext;
 
 	SPI_connect();
+	if (relation != NULL)
+		(void) SPI_register_relation(relation);
 	if (SPI_execute(answer->query, true, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not execute \"%s\"", answer->query);
 	answer->reached = true;
@@ -100,6 +108,30 @@ raft_ask_self(RaftAnswer *answer)
 		}
 	}
 	SPI_finish();
+}
+
+/* The array has room for a power of two of rows, so it is full whenever n_rows is one. */
+const char **
+raft_answer_add_row(RaftAnswer *answer, int n_columns)
+{
+	Size		row_size = n_columns * sizeof(char *);
+	int			row = answer->n_rows++;
+
+	Assert(row == 0 || answer->n_columns == n_columns);
+	answer->n_columns = n_columns;
+	if (row == 0)
+		answer->values = palloc(row_size);
+	else if ((row & (row - 1)) == 0)
+		answer->values = repalloc(answer->values, 2 * row * row_size);
+	return memset(raft_answer_row(answer, row), 0, row_size);
+}
+
+void
+raft_answer_append(RaftAnswer *answer, const RaftAnswer *other)
+{
+	for (int i = 0; i < other->n_rows; i++)
+		memcpy(raft_answer_add_row(answer, other->n_columns), raft_answer_row(other, i),
+			   other->n_columns * sizeof(char *));
 }
 
 /*

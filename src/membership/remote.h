@@ -10,6 +10,7 @@
 
 #include "server/group/group.h"
 #include "server/net/ask.h"
+#include "utils/queryenvironment.h"
 
 /*
  * Takes an exclusive advisory lock on a random key until the transaction ends, and returns the key.
@@ -36,6 +37,28 @@ extern void raft_execute(const char *statements);
  * in *answer as raft_ask_members() would, so that this node can be treated like the other members.
  */
 extern void raft_ask_self(RaftAnswer *answer);
+
+/* Is like raft_ask_self(), but the query can also read this ephemeral named relation, unless it is NULL. */
+extern void raft_ask_self_about(RaftAnswer *answer, EphemeralNamedRelation relation);
+
+/*
+ * Appends a row of n_columns nulls to an answer that we build ourselves, and returns it for the caller to
+ * fill in.  The pointer is valid until the next row is added.
+ */
+extern const char **raft_answer_add_row(RaftAnswer *answer, int n_columns);
+
+/* Appends a row to such an answer, with as many columns as there are further arguments. */
+#define RAFT_ANSWER_ADD(answer, ...) \
+	do { \
+		const char *values_[] = {__VA_ARGS__}; \
+		memcpy(raft_answer_add_row(answer, lengthof(values_)), values_, sizeof(values_)); \
+	} while (0)
+
+/* Appends all rows of "other", which must have the same columns, to such an answer. */
+extern void raft_answer_append(RaftAnswer *answer, const RaftAnswer *other);
+
+/* Returns one of an answer's rows, as an array of answer->n_columns values. */
+#define raft_answer_row(answer, row)	((const char **) (answer)->values + (row) * (answer)->n_columns)
 
 /*
  * Executes a query on the leader if that is another node, and returns true; *result is then the

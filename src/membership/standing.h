@@ -13,12 +13,12 @@
 
 /*
  * The result columns of raft.standing(): the node's state, such as "empty" or "working", the
- * node's name and group id, the start time of its server, and the id that its group has recorded
- * for the log of the asking member.
+ * node's name and group id, the start time of its server, the id that its group has recorded
+ * for the log of the asking member, and the id of the group that it has left by raft_recover(), or zeros.
  */
 enum
 {
-	STANDING_STATE, STANDING_NODE, STANDING_GROUP, STANDING_STARTED, STANDING_LOG
+	STANDING_STATE, STANDING_NODE, STANDING_GROUP, STANDING_STARTED, STANDING_LOG, STANDING_FORMER_GROUP
 };
 
 /*

@@ -82,13 +82,12 @@ COMMENT ON FUNCTION raft.ask_checksums(interval, bigint)
 -- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.  The
 -- checksum of a role or of a catalog row stays here, since it would help to guess a password.  If
 -- buckets of the catalogs differ, a second round asks for their objects, and shows the odd ones.
-CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min',
-                                        indexes boolean DEFAULT false, OUT object text,
-                                        OUT table_name text, OUT node text, OUT equal boolean,
-                                        OUT row_count bigint, OUT checksum bigint, OUT index bigint,
-                                        OUT error text)
+CREATE FUNCTION raft.verify_database(timeout interval, indexes boolean, OUT object text,
+                                     OUT table_name text, OUT node text, OUT equal boolean,
+                                     OUT row_count bigint, OUT checksum bigint, OUT index bigint,
+                                     OUT error text)
     RETURNS SETOF record
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
     AS $$
     WITH first_round AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1, 0)),
     differing AS MATERIALIZED (
@@ -140,6 +139,17 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min',
             WHERE error IS NOT NULL GROUP BY node) r
         ORDER BY table_name, object, place
     $$;
+COMMENT ON FUNCTION raft.verify_database(interval, boolean)
+    IS 'the rows of raft_verify() for the current database';
+
+CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min',
+                                        indexes boolean DEFAULT false, OUT database text,
+                                        OUT object text, OUT table_name text, OUT node text,
+                                        OUT equal boolean, OUT row_count bigint,
+                                        OUT checksum bigint, OUT index bigint, OUT error text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_verify' LANGUAGE c ROWS 10
+    SECURITY DEFINER SET search_path = pg_catalog, pg_temp;
 COMMENT ON FUNCTION @extschema@.raft_verify(interval, boolean)
-    IS 'compares what is replicated on all members, at one index in the log, and on request '
-       'checks their indexes; on any node';
+    IS 'compares what is replicated on all members, and on request checks their indexes; on any '
+       'node; in the main database, for all databases';

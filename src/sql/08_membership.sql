@@ -102,7 +102,7 @@ COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text,
        'starts from settings';
 
 CREATE FUNCTION raft.standing(member text, OUT state text, OUT node text, OUT group_id uuid,
-                              OUT started bigint, OUT log_id bigint)
+                              OUT started bigint, OUT log_id bigint, OUT former_group uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_standing' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.standing(text)
     IS 'whether this database belongs to a group; called by a server that starts from settings';

@@ -303,8 +303,9 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.datname
 COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.backend_type IS 'as in pg_stat_activity';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_processes.application_name IS 'as in pg_stat_activity';
 
-CREATE FUNCTION raft.snapshots(OUT pid integer, OUT direction text, OUT node text, OUT phase text,
-                               OUT index bigint, OUT tables_done integer, OUT tables_total integer,
+CREATE FUNCTION raft.snapshots(OUT pid integer, OUT database text, OUT direction text,
+                               OUT node text, OUT phase text, OUT index bigint,
+                               OUT tables_done integer, OUT tables_total integer,
                                OUT bytes_done bigint, OUT bytes_total bigint,
                                OUT started_at timestamptz, OUT elapsed interval,
                                OUT remaining interval, OUT failed_attempts bigint,
@@ -316,9 +317,10 @@ COMMENT ON FUNCTION raft.snapshots() IS 'rows of pg_stat_progress_raft_snapshot'
 CREATE VIEW @extschema@.pg_stat_progress_raft_snapshot AS SELECT * FROM raft.snapshots();
 COMMENT ON VIEW @extschema@.pg_stat_progress_raft_snapshot
     IS 'snapshots that this node receives or sends; also the last attempt to receive one, if it '
-       'has failed';
+       'has failed; in the main database, those of all databases';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.pid
     IS 'process ID, as in pg_stat_activity; null if the attempt is over';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.database IS 'name of the database';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.direction IS 'receiving or sending';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.node IS 'name of the other node';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.phase

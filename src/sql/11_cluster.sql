@@ -4,13 +4,12 @@ CREATE FUNCTION raft.library_version() RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_library_version' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.library_version() IS 'version of the library that this server has loaded';
 
--- What a node reports about itself, to its own sessions and to other members that read
--- raft_cluster.  raft.report() runs as its owner, since the role of the other member's
--- connection has no other privilege; it checks that role by itself.
+-- A function that other members call runs as its owner, since the role of their connections has no
+-- other privilege.  So it must check that role by itself.
 CREATE FUNCTION raft.may_ask() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_may_ask' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.may_ask()
-    IS 'true if the role of the session may call raft.report(), otherwise an error';
+    IS 'true if the role of the session may ask what members ask, otherwise an error';
 
 -- Each unbuilt index is weighed by its table's rows, since pg_relation_size() could wait for a lock.
 -- The running build gives the time per row; until there is one, we assume that of a B-tree.  Of a
@@ -54,71 +53,45 @@ CREATE FUNCTION raft.pending_restarts() RETURNS SETOF text
             AND lower(name) IN (SELECT lower(f.name) FROM pg_file_settings f)) $$;
 COMMENT ON FUNCTION raft.pending_restarts() IS 'settings that change at the next start of this server';
 
-CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,
-                                OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
-                                OUT commit_index bigint, OUT applied_index bigint, OUT state text,
-                                OUT reason text, OUT match_index bigint,
-                                OUT flush_lag_entries bigint, OUT flush_lag interval,
-                                OUT replay_lag_entries bigint, OUT replay_lag interval,
-                                OUT group_id uuid, OUT last_term bigint,
-                                OUT apply_error_index bigint, OUT takeover_time interval,
-                                OUT pending_restart boolean)
-    RETURNS SETOF record
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
-    BEGIN ATOMIC
-    SELECT s.node, raft.library_version()
-               || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
-           s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
-           s.commit_index, s.applied_index, s.state, s.reason, NULL, NULL, NULL,
-           w.replay_lag_entries, w.replay_lag, w.group_id, w.last_term, w.apply_error_index,
-           CASE WHEN s.has_quorum THEN (w.replay_remaining + raft.build_time())::interval(3) END,
-           EXISTS (SELECT FROM raft.pending_restarts())
-        FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
-    UNION ALL
-    SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
-           CASE WHEN p.state = 'unavailable' AND p.last_contact > pg_catalog.clock_timestamp() -
-                    pg_catalog.current_setting('raft_pg.election_timeout')::interval THEN p.state END,
-           NULL, p.match_index, p.flush_lag_entries, p.flush_lag, p.replay_lag_entries,
-           p.replay_lag, NULL, NULL, NULL, NULL, NULL
-        FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
-    END;
-COMMENT ON FUNCTION raft.own_report()
-    IS 'state of this node and, on the leader, what it knows about each peer; for raft_cluster on '
-       'this node';
-
-CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT term bigint,
-                            OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
-                            OUT commit_index bigint, OUT applied_index bigint, OUT state text,
+CREATE FUNCTION raft.report(whole_server boolean DEFAULT false, OUT node text, OUT database text,
+                            OUT peer text, OUT database_id bigint, OUT is_ready boolean,
+                            OUT version text, OUT pending_restart boolean, OUT group_id uuid,
+                            OUT node_id integer, OUT kind text, OUT role text, OUT term bigint,
+                            OUT leader text, OUT has_quorum boolean, OUT last_term bigint,
+                            OUT durable_index bigint, OUT commit_index bigint,
+                            OUT applied_index bigint, OUT apply_error_index bigint, OUT state text,
                             OUT reason text, OUT match_index bigint, OUT flush_lag_entries bigint,
                             OUT flush_lag interval, OUT replay_lag_entries bigint,
-                            OUT replay_lag interval, OUT group_id uuid, OUT last_term bigint,
-                            OUT apply_error_index bigint, OUT takeover_time interval,
-                            OUT pending_restart boolean)
+                            OUT replay_lag interval, OUT takeover_time interval,
+                            OUT percent_copied numeric, OUT time_left interval, OUT log_bytes bigint,
+                            OUT link_error text)
     RETURNS SETOF record
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
-    AS 'SELECT r.* FROM raft.own_report() r WHERE raft.may_ask()';
-COMMENT ON FUNCTION raft.report()
-    IS 'the same, called by raft_cluster on another node; checks the role of the session rather '
-       'than the current role, so in a SECURITY DEFINER function use raft_cluster or '
-       'raft.own_report()';
+    AS 'MODULE_PATHNAME', 'raft_sql_report' LANGUAGE c STRICT ROWS 5
+    SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off;
+COMMENT ON FUNCTION raft.report(boolean)
+    IS 'state of this node, or of all nodes of its server, each followed by what it knows about its '
+       'peers; called by other members';
 
-CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT kind text, OUT role text,
-                             OUT reachable boolean, OUT version text, OUT term bigint,
-                             OUT leader text, OUT has_quorum boolean, OUT match_index bigint,
-                             OUT commit_index bigint, OUT applied_index bigint,
-                             OUT flush_lag_entries bigint, OUT flush_lag interval,
-                             OUT replay_lag_entries bigint, OUT replay_lag interval, OUT state text,
-                             OUT reason text, OUT takeover_time interval, OUT host text,
-                             OUT pending_restart boolean)
+CREATE FUNCTION raft.cluster_nodes(OUT node text, OUT database text, OUT node_id integer,
+                                   OUT kind text, OUT role text, OUT reachable boolean,
+                                   OUT version text, OUT term bigint, OUT leader text,
+                                   OUT has_quorum boolean, OUT match_index bigint,
+                                   OUT commit_index bigint, OUT applied_index bigint,
+                                   OUT flush_lag_entries bigint, OUT flush_lag interval,
+                                   OUT replay_lag_entries bigint, OUT replay_lag interval,
+                                   OUT state text, OUT reason text, OUT takeover_time interval,
+                                   OUT percent_copied numeric, OUT time_left interval,
+                                   OUT host text, OUT pending_restart boolean)
     RETURNS SETOF record
-    AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
-COMMENT ON FUNCTION raft.cluster() IS 'rows of pg_stat_raft_cluster';
+    AS 'MODULE_PATHNAME', 'raft_sql_cluster_nodes' LANGUAGE c ROWS 10
+    SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off;
+COMMENT ON FUNCTION raft.cluster_nodes() IS 'rows of pg_stat_raft_cluster';
 
-CREATE VIEW @extschema@.pg_stat_raft_cluster AS SELECT * FROM raft.cluster();
+CREATE VIEW @extschema@.pg_stat_raft_cluster AS SELECT * FROM raft.cluster_nodes();
 COMMENT ON VIEW @extschema@.pg_stat_raft_cluster
-    IS 'all members, asked at the same time over a connection to each; takes at most '
-       'raft_pg.connect_timeout';
+    IS 'one row for each server and database, from all servers at the same time';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node IS 'name of the member';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.database IS 'name of the database';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node_id IS 'number of the member in the group';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.kind IS 'voter, learner or witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.role
@@ -145,35 +118,48 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag IS 'age of the olde
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag_entries
     IS 'number of committed entries that the member has not applied; null on a witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
-    IS 'running, lagging, unavailable, stuck, stale, starting, stopping, stopped, failed or not '
-       'started, as reported by the member; unreachable; unknown if its server answers but the '
-       'query fails';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state IS 'as in raft_cluster';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
     IS 'why the member does not work properly, or could not be asked';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.takeover_time IS 'as in raft_cluster';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.percent_copied IS 'as in raft_cluster';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.time_left IS 'as in raft_cluster';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.host IS 'as in raft_cluster';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.pending_restart IS 'as in raft_cluster';
 
-CREATE VIEW @extschema@.raft_cluster AS
-    SELECT node, kind, role, state, term, replay_lag, takeover_time, host, pending_restart
-        FROM raft.cluster();
+CREATE FUNCTION raft.cluster(OUT node text, OUT kind text, OUT role text, OUT state text,
+                             OUT database text, OUT replay_lag interval, OUT takeover_time interval,
+                             OUT percent_copied numeric, OUT time_left interval, OUT host text,
+                             OUT pending_restart boolean, OUT reason text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5
+    SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off;
+COMMENT ON FUNCTION raft.cluster() IS 'rows of raft_cluster';
+
+CREATE VIEW @extschema@.raft_cluster AS SELECT * FROM raft.cluster();
 COMMENT ON VIEW @extschema@.raft_cluster
-    IS 'the main columns of pg_stat_raft_cluster, which fit a terminal';
-COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.kind IS 'voter, learner or witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.role IS 'follower, pre-candidate, candidate or leader';
-COMMENT ON COLUMN @extschema@.raft_cluster.state
-    IS 'running if all is well; otherwise pg_stat_raft_cluster has the reason';
-COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
+    IS 'one row for each server, with the worst state and the largest lag of all its databases';
+COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the server';
+COMMENT ON COLUMN @extschema@.raft_cluster.kind
+    IS 'voter, learner or witness; null before it is a member';
+COMMENT ON COLUMN @extschema@.raft_cluster.role
+    IS 'follower, pre-candidate, candidate or leader, in the main group';
+COMMENT ON COLUMN @extschema@.raft_cluster.state IS 'running if all is well';
+COMMENT ON COLUMN @extschema@.raft_cluster.database
+    IS 'database with that state and, of several, with the largest lag; null if none stands out';
 COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag
-    IS 'age of the oldest committed entry that the member has not applied';
+    IS 'age of the oldest committed entry that the server has not applied';
 COMMENT ON COLUMN @extschema@.raft_cluster.takeover_time
-    IS 'about how long the member needs to apply its log and build its indexes; null if it cannot';
+    IS 'about how long the server needs to apply its logs and build its indexes; null if it cannot';
+COMMENT ON COLUMN @extschema@.raft_cluster.percent_copied
+    IS 'while it is copying, how much of the data it has';
+COMMENT ON COLUMN @extschema@.raft_cluster.time_left
+    IS 'while it is copying, about how long that will go on; null until rows arrive';
 COMMENT ON COLUMN @extschema@.raft_cluster.host
     IS 'host at which the members reach it, with the port unless that is 5432';
 COMMENT ON COLUMN @extschema@.raft_cluster.pending_restart
     IS 'true if a changed setting waits for a restart of its server';
+COMMENT ON COLUMN @extschema@.raft_cluster.reason IS 'why the state is not running, or what else is wrong';
 
 CREATE FUNCTION raft.history(OUT event_time timestamptz, OUT term bigint, OUT event text,
                              OUT node text, OUT reason text)

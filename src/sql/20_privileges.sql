@@ -51,7 +51,7 @@ GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text, text) T
 GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,
                           raft.keeps_database, raft.awaits_drop
     TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.findings(), raft.founder(boolean),
+GRANT EXECUTE ON FUNCTION raft.report(boolean), raft.facts(boolean), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.begin_snapshot(), raft.log_base(uuid, bigint),
                           raft.snapshot_roles(), raft.large_object_roles(oid),
@@ -71,7 +71,7 @@ GRANT SELECT ON raft.members, raft.tables, raft.feeds,
                 @extschema@.pg_stat_progress_raft_snapshot, @extschema@.pg_stat_raft_processes
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
-                          raft.own_report(), raft.sessions(), raft.snapshots(), raft.history(),
+                          raft.cluster_nodes(), raft.sessions(), raft.snapshots(), raft.history(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
                           @extschema@.raft_leader(), raft.processes(), raft.database_of(integer)
     TO pg_monitor;

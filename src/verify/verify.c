@@ -24,16 +24,21 @@
  */
 #include "postgres.h"
 
+#include "catalog/pg_authid.h"
 #include "command/propose/commands.h"
+#include "commands/dbcommands.h"
+#include "membership/ask_databases.h"
 #include "membership/members.h"
 #include "membership/remote.h"
 #include "replication/apply/pause.h"
 #include "replication/snapshot/deferred_unlink.h"
+#include "server/group/node_label.h"
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
 #include "storage/latch.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
 #include "verify/verify.h"
 
@@ -236,4 +241,42 @@ raft_ask_checksums(ReturnSetInfo *result, long timeout_ms, int64 buckets)
 		hang_up(others);
 	}
 	PG_END_TRY();
+}
+
+/* --- all databases --- */
+
+/* A RaftDatabaseTask that compares the current database.  "arguments" are those of raft.verify_database(). */
+static void
+verify_database(RaftAnswer *rows, const char *arguments)
+{
+	rows->query = psprintf("SELECT current_database(), * FROM " RAFT_SCHEMA ".verify_database(%s)", arguments);
+	raft_ask_self(rows);
+}
+
+/* We compare one database at a time, since that reads all its tables on all servers. */
+RaftAnswer *
+raft_verify(long timeout_ms, bool checks_indexes)
+{
+	char	   *arguments = psprintf("'%ld ms', %s", timeout_ms, checks_indexes ? "true" : "false");
+	RaftAnswer *rows = palloc0(sizeof(RaftAnswer));
+	RaftAnswer	own = {0};
+
+	verify_database(&own, arguments);
+	raft_answer_append(rows, &own);
+	foreach_oid(database, raft_other_node_databases())
+	{
+		RaftAnswer *other = &(RaftAnswer) {.name = get_database_name(database)};
+
+		if (!raft_database_is_replicated(database))
+			continue;
+		if (raft_may_see_database(database, ROLE_PG_STAT_SCAN_TABLES))
+			other = raft_ask_databases(list_make1_oid(database), verify_database, arguments, 1, 0);
+		else
+			other->error = "the caller needs pg_stat_scan_tables, and CONNECT on this database";
+		if (other->error != NULL)
+			RAFT_ANSWER_ADD(rows, other->name, NULL, NULL, NULL, NULL, NULL, NULL, NULL, other->error);
+		else
+			raft_answer_append(rows, other);
+	}
+	return rows;
 }

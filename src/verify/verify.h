@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * verify.h
- *	  Compares the members of a group: for raft_verify(), raft_check() and the view raft_cluster.
+ *	  Compares the contents of the members, for raft_verify().
  *
  * The functions that take a ReturnSetInfo add rows to its tuplestore, which the caller has prepared
  * with InitMaterializedSRF().
@@ -14,8 +14,16 @@
 #include "commands/sequence.h"
 #include "funcapi.h"
 #include "server/group/group.h"
+#include "server/net/ask.h"
 
 /* --- verify.c --- */
+
+/*
+ * Returns the rows of raft_verify(), as text: those of the current database and, if that is the main one, of
+ * all other replicated databases.  One that cannot be compared gets a row with the error.  The timeout applies
+ * to each database, and 0 means to wait forever.
+ */
+extern RaftAnswer *raft_verify(long timeout_ms, bool checks_indexes);
 
 /*
  * Has all members that store data compute their checksums at the same log index, and adds the
@@ -123,41 +131,5 @@ extern uint64 *raft_checksums_of_buckets(void);
  * is its OID modulo RAFT_CATALOG_BUCKETS, is in the bit mask "buckets".
  */
 extern List *raft_checksums_of_objects(uint64 buckets);
-
-/* --- facts.c --- */
-
-/*
- * Queries raft.facts(), which describes a server for raft_check(), on the members with these names
- * (text datums), all at the same time, and adds their rows to the result, each preceded by the
- * member's name.  A member that cannot be asked gets a row of kind "error".
- */
-extern void raft_ask_facts(ReturnSetInfo *result, const Datum *names, int n_names);
-
-/*
- * Does the same for the objects in template1 on these members' servers, as facts of kind "template".
- * That takes a login like the one to a new database; if it fails, the kind is "refused login".
- */
-extern void raft_ask_templates(ReturnSetInfo *result, const Datum *names, int n_names);
-
-/*
- * Queries raft.findings() in the databases of this server with these names, in parallel, and adds
- * their rows to the result, each preceded by the database's name.  A database that cannot be asked
- * gets a row with the problem "not checked".
- */
-extern void raft_ask_findings(ReturnSetInfo *result, const Datum *names, int n_names);
-
-/* Adds a row (name, can it be loaded?) for each locale that this server lists, and each of "names". */
-extern void raft_list_locales(ReturnSetInfo *result, const Datum *names, int n_names);
-
-/*
- * Returns true if the table has a row, or if it is locked so that we cannot look.  This is for
- * monitoring, which must neither wait for a lock nor keep one.
- */
-extern bool raft_may_have_rows(Oid table);
-
-/* --- cluster.c --- */
-
-/* Asks all members for their state, and adds a row of pg_stat_raft_cluster for each to the result. */
-extern void raft_ask_reports(ReturnSetInfo *result);
 
 #endif							/* RAFT_VERIFY_H */

@@ -142,7 +142,7 @@ like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING 
 	qr/apples/, 'a command is applied');
 like(
 	(perform('Repair a node', 'that node' => 'c'))[0],
-	qr/^rows of shop.orders\|c\|/,
+	qr/^postgres\|rows of shop.orders\|c\|/,
 	"the manual's query finds the node that differs");
 is(run('c', 'SELECT count(*) FROM shop.orders'),
 	1, "a node that differs has the rows after the manual's repair");

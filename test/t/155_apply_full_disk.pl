@@ -67,7 +67,7 @@ overflow(
 	grow('runaway'), $orders);
 like(
 	$cluster->value($leader, q{SELECT min(remedy) FROM raft_check() WHERE problem = 'stuck'}),
-	qr/disk is full.*DROP/,
+	qr/such as a full disk/,
 	'raft_check() gives the remedy for a full disk');
 my ($findings, $largest) = RaftManual::perform($cluster, 'A disk is full', steps => [ 1, 3, 4 ]);
 like($findings, qr/No space left on device/, 'the manual finds the full disks');

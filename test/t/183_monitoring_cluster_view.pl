@@ -117,9 +117,9 @@ $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 
 my $host_width = $cluster->value($other, 'SELECT max(length(host)) FROM raft_cluster');
-ok( !grep({ length() - $host_width > 100 } split /\n/,
+ok( !grep({ length() - $host_width > 140 } split /\n/,
 		$cluster->node($other)->safe_psql('postgres', "\\a \\t \\\\ SELECT * FROM raft_cluster")),
-	'raft_cluster fits 100 columns, besides the hosts');
+	'raft_cluster fits 140 columns, besides the hosts');
 
 # --- pg_stat_raft_history ---
 

@@ -154,7 +154,8 @@ reports(
 				"$_ "
 			  . ($_ eq $odd ? 'unapplied setting' : 'pending restart')
 			  . ' shared_preload_libraries'
-		} @all),
+		} $odd,
+		grep { $_ ne $odd } @all),
 	'a rejected value and pending restarts are reported');
 like(
 	slurp_file($cluster->node($odd)->logfile),
@@ -288,7 +289,7 @@ $cluster->resume($odd);
 set(q{'work_mem', NULL});
 
 run($third, 'SELECT raft_stop()', 'billing');
-reports('billing not checked', 'a group that cannot be asked is reported', on => $third);
+reports("billing $third not running; $cache", 'a stopped node of another group is reported', on => $third);
 $cluster->in_database(billing =>
 	  sub { $cluster->on_leader('REVOKE CONNECT ON DATABASE billing FROM PUBLIC', $leader) });
 reports('billing not checked', 'a caller without CONNECT learns nothing of a database');

@@ -145,7 +145,12 @@ my ($furthest) = map { $_->[0] } sort { $b->[1] <=> $a->[1] || $b->[2] <=> $a->[
   map { [ split /\|/, (perform('There is no leader', 'every survivor' => $_))[0] ] } $behind,
   $ahead;
 is($furthest, $ahead, 'the query finds the survivor that is furthest ahead');
-perform('When a majority is lost', 'the survivor that is furthest ahead' => $furthest);
+
+# The other survivor cannot log in anywhere, and so learns nothing of the new group.
+perform(
+	'When a majority is lost',
+	'the survivor that is furthest ahead' => $furthest,
+	assumed_down                          => [$behind]);
 $cluster->on_leader('INSERT INTO item VALUES (302)', $furthest);
 is(run($furthest, 'SELECT count(*) FROM item'),
 	302, "the survivor that the manual's query finds continues with all rows");

@@ -88,7 +88,7 @@ begin_backlog('INSERT INTO item VALUES (1)');
 end_backlog();
 $cluster->wait_until('a slow row',
 	sub { $cluster->value($followers[0], 'SELECT count(*) FROM item') > 1 });
-is($cluster->value($followers[0], q{SELECT takeover_time > '1 min' FROM raft.own_report()}),
+is($cluster->value($followers[0], q{SELECT takeover_time > '1 min' FROM raft.report()}),
 	't', 'takeover_time forgets the speed of a bulk load when small transactions are slow');
 
 done_testing();

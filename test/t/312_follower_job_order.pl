@@ -73,7 +73,7 @@ is_built('account_key', 'a unique index does not wait for the long build of anot
 $holder->value('SELECT pg_advisory_unlock(1)');
 is_built('slow_id', 'a build that has given way is taken up again');
 await_event('relation');
-$cluster->becomes([$follower], "SELECT takeover_time > '2 s' FROM raft.own_report()",
+$cluster->becomes([$follower], "SELECT takeover_time > '2 s' FROM raft.report()",
 	't', 'takeover_time does not promise milliseconds while a small index cannot be built');
 lead('ANALYZE item');
 $cluster->becomes(

@@ -196,8 +196,8 @@ is(app($leader, "CREATE DATABASE shop $builtin"),
 $cluster->write_row($leader, 'shop');
 $cluster->start_again($third);
 $cluster->becomes(
-	[$leader], q{SELECT string_agg(node || ' ' || object, ', ' ORDER BY node) FROM raft_check()
-		WHERE problem = 'incomplete database'},
+	[$leader], q{SELECT string_agg(concat(node, ' ', object), ', ' ORDER BY node) FROM raft_check()
+		WHERE problem IN ('incomplete database', 'copying')},
 	join(', ', map { "$_ twin" } sort $leader, $third),
 	'raft_check() reports a database that is stuck on one server, which holds up no other');
 is($cluster->rows($third, 'shop'),

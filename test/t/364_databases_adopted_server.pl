@@ -166,6 +166,8 @@ is(items('c'), '{1,2}', "an emptied server gets the survivor's rows");
 $cluster->empty(qw(b c));
 RaftDirectory::replace($cluster->node('a'), $cluster->node('a')->backup_dir . '/nightly');
 $cluster->start_again(qw(a b));
+$cluster->wait_state('a', state => 'failed');
+RaftAdvice::check($cluster, 'Restore', 2);
 perform('Restore', 'that server' => 'a');
 ok(servers(qw(a b)), 'an emptied server joins a restored backup in both databases');
 is(items('b'), '{1}', 'an emptied server gets the rows of a restored backup');

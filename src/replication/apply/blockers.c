@@ -299,6 +299,11 @@ raft_lock_object(RaftGroup *group, const RaftLockWait *wait)
 	StringInfoData text;
 	Oid			relation = InvalidOid;
 
+	initStringInfo(&text);
+	DescribeLockTag(&text, &wait->tag);
+	if (group->database != MyDatabaseId)
+		return text.data;
+
 	switch ((LockTagType) wait->tag.locktag_type)
 	{
 		case LOCKTAG_RELATION:
@@ -314,12 +319,7 @@ raft_lock_object(RaftGroup *group, const RaftLockWait *wait)
 		default:
 			break;
 	}
-	if (OidIsValid(relation))
-		return psprintf("a row of %s", table_name(relation));
-
-	initStringInfo(&text);
-	DescribeLockTag(&text, &wait->tag);
-	return text.data;
+	return OidIsValid(relation) ? psprintf("a row of %s", table_name(relation)) : text.data;
 }
 
 char *

@@ -42,20 +42,19 @@ extern void raft_check_not_blocking_applier(RaftGroup *group);
 
 /*
  * Returns a palloc'd description of the locked object, such as "table public.t".  Must be called in
- * a transaction in the group's database.
+ * a transaction.  Outside the group's database, the description has OIDs instead of names.
  */
 extern char *raft_lock_object(RaftGroup *group, const RaftLockWait *wait);
 
 /*
  * Returns a palloc'd sentence that says which object the applier is waiting to lock, which
- * processes block it and, if known, since when. Must be called in a transaction in the group's
- * database.
+ * processes block it and, if known, since when. Must be called in a transaction.
  */
 extern char *raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait);
 
 /*
  * Returns true if the applier has been busy with its current transaction for at least a second.
- * Only then does api/state.c report a lock wait of the applier as the node's problem.
+ * Only then does raft_state() report a lock wait of the applier as the node's problem.
  */
 extern bool raft_applier_is_late(RaftGroup *group);
 

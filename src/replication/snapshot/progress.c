@@ -196,6 +196,16 @@ raft_progress_end(const ErrorData *error, bool tries_again)
 		raft_snapshot_finish(my_group, my_request);
 }
 
+int64
+raft_snapshot_time_left(const RaftSnapshotStatus *status)
+{
+	double		left = (double) status->bytes - (double) status->bytes_done;
+
+	if (!status->is_running || status->copying == 0 || status->bytes_done == 0)
+		return -1;
+	return (int64) Max((GetCurrentTimestamp() - status->copying) * left / status->bytes_done, 0);
+}
+
 const char *
 raft_snapshot_phase_name(RaftSnapshotPhase phase)
 {

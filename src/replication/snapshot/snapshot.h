@@ -204,12 +204,16 @@ extern uint64 raft_snapshot_count(RaftGroup *group);
 
 /*
  * Describes the failure of a snapshot for raft_state(), with its detail and hint.  raft_check()
- * recognizes the text by its first words.
+ * recognizes the text by its first words, which are these.
  */
+#define RAFT_SNAPSHOT_FAILED	"the last snapshot failed: "
 extern char *raft_snapshot_error_text(const RaftSnapshotError *error);
 
 /* Copies the status that the snapshot worker has last published into *status. */
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);
+
+/* Returns the microseconds that a running snapshot still needs at its speed so far, or -1 if that is unknown. */
+extern int64 raft_snapshot_time_left(const RaftSnapshotStatus *status);
 
 /*
  * Raises ERROR 42501 unless the role may take a snapshot of this node: it must be a superuser, or

@@ -318,6 +318,26 @@ raft_conninfo_as_listed(const char *name, const char *conninfo)
 }
 
 char *
+raft_conninfo_missing_options(const char *conninfo, const char *wanted)
+{
+	StringInfo	keywords = makeStringInfo();
+	PQconninfoOption *own = PQconninfoParse(conninfo, NULL);
+	PQconninfoOption *options = PQconninfoParse(wanted, NULL);
+
+	for (const PQconninfoOption *option = options; own != NULL && option != NULL && option->keyword; option++)
+	{
+		const char *value = option_value(own, option->keyword);
+
+		if (option->val != NULL && strcmp(value != NULL ? value : "", option->val) != 0 &&
+			!is_one_of(option->keyword, location_keywords, lengthof(location_keywords)))
+			appendStringInfo(keywords, "%s%s", keywords->len > 0 ? ", " : "", option->keyword);
+	}
+	PQconninfoFree(own);
+	PQconninfoFree(options);
+	return keywords->len > 0 ? keywords->data : NULL;
+}
+
+char *
 raft_conninfo_own_location(void)
 {
 	char	   *directories = pstrdup(Unix_socket_directories);

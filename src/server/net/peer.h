@@ -270,6 +270,13 @@ extern char *raft_conninfo_own_location(void);
 /* Returns a member's connection string, changed to lead to its server's copy of this database. */
 extern char *raft_conninfo_for_database(const char *conninfo, const char *name);
 
+/*
+ * Returns the keywords of the options that a connection string lacks, or has with other values than "wanted",
+ * as a list with commas.  Returns NULL if there are none, or if either string is invalid.  The location does
+ * not count.
+ */
+extern char *raft_conninfo_missing_options(const char *conninfo, const char *wanted);
+
 /* Returns "host", or "host:port" unless the port is 5432.  Returns NULL if no host is named. */
 extern char *raft_conninfo_host(const char *conninfo);
 

@@ -99,7 +99,7 @@ take_slot(RaftNodeId sender)
 }
 
 bool
-raft_refusals_note(RaftNodeId sender, const char *reason)
+raft_refusals_note(RaftNodeId sender, const char *name, const uint8 *group_id, const char *reason)
 {
 	Slot	   *slot;
 	bool		due;
@@ -110,6 +110,8 @@ raft_refusals_note(RaftNodeId sender, const char *reason)
 		slot = take_slot(sender);
 	slot->refusal.last = GetCurrentTimestamp();
 	raft_copy_text(slot->refusal.reason, sizeof(slot->refusal.reason), reason);
+	raft_copy_text(slot->refusal.name, sizeof(slot->refusal.name), name);
+	memcpy(slot->refusal.group_id, group_id, RAFT_GROUP_ID_BYTES);
 	due = raft_log_throttle_due(&slot->throttle, reason);
 	LWLockRelease(refusals->lock);
 	return due;

@@ -16,6 +16,10 @@ typedef struct RaftStreamRefusal
 {
 	TimestampTz last;
 	char		reason[256];
+
+	/* what the sender has claimed to be; empty if it has not come that far */
+	char		name[RAFT_MAX_NODE_NAME + 1];
+	uint8		group_id[RAFT_GROUP_ID_BYTES];
 } RaftStreamRefusal;
 
 extern void raft_refusals_shmem_request(void);
@@ -23,10 +27,11 @@ extern void raft_refusals_shmem_startup(void);
 
 /*
  * Records in shared memory that a stream into this database was refused.  "sender" is the member
- * that opened it, or 0 if unknown.  Returns true if the caller should write the refusal to the
- * server log, and false if the same reason was logged recently.
+ * that opened it, or 0 if unknown; "name", which may be NULL, and "group_id" are those that it has given.
+ * Returns true if the caller should write the refusal to the server log, and false if the same reason was
+ * logged recently.
  */
-extern bool raft_refusals_note(RaftNodeId sender, const char *reason);
+extern bool raft_refusals_note(RaftNodeId sender, const char *name, const uint8 *group_id, const char *reason);
 
 /*
  * Forgets the recorded refusals of this member's streams, and of streams from unknown senders, in

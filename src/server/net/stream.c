@@ -561,7 +561,7 @@ refuse(const RaftStream *stream)
 	FlushErrorState();
 	if (error->detail != NULL)
 		reason = psprintf("%s (%s)", error->message, error->detail);
-	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, reason) ||
+	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, sender, stream->group_id, reason) ||
 		error->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW || stream->admission.is_early)
 		error->output_to_server = false;
 	error->hide_stmt = true;

@@ -38,6 +38,7 @@ use IPC::Run     ();
 use List::Util   qw(pairs pairvalues);
 use MIME::Base64 qw(encode_base64);
 use PostgreSQL::Test::Utils;
+use RaftAdvice;
 use RaftCluster;
 use Test::More;
 
@@ -308,10 +309,12 @@ sub executor
 }
 
 # Executes the blocks of each step, where and as whom it says; one that fails is a failed test.
+# So is bad advice from any server after a step: see RaftAdvice.
 # Options: steps (the numbers of those to do, if not all), python (code that calls what a block
 # defines), adapt (a function that gets a node's name and a block, and returns the block with what
 # else differs in the test), executors ({language => function}, in place of those above), printed_names
-# ("app" is a database of its own, and SQL runs in the database that its step names), and further
+# ("app" is a database of its own, and SQL runs in the database that its step names), assumed_down
+# (servers that run although the task says otherwise, and whose advice does not count), and further
 # places, each with a name or a function that returns names.  Returns the output of each block of
 # SQL, connection string and Python program, on the last node.
 sub perform
@@ -346,6 +349,7 @@ sub perform
 			push @outputs, @output;
 			$executed{$title}{$code} = 1;
 		}
+		RaftAdvice::check($cluster, $title, $number, @{ $options{assumed_down} // [] });
 	}
 	return @outputs;
 }

@@ -1,0 +1,49 @@
+/*-------------------------------------------------------------------------
+ *
+ * ask_databases.h
+ *	  Gets rows from other databases of this server.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_MEMBERSHIP_ASK_DATABASES_H
+#define RAFT_MEMBERSHIP_ASK_DATABASES_H
+
+#include "nodes/pg_list.h"
+#include "server/net/ask.h"
+
+/* Stores rows about the current database in *answer, which is zeroed.  It must not write. */
+typedef void (*RaftDatabaseTask) (RaftAnswer *answer, const char *argument);
+
+/*
+ * Runs a task in each of the databases with these OIDs, in up to max_workers background workers at a time.
+ * Returns an array with an answer for each database, whose "name" is that of the database.  An answer has
+ * an error if the task has raised one, or has not finished by the deadline (by raft_now(); 0 = none).
+ *
+ * The task runs as a superuser, so the caller must have checked raft_may_see_database().  It must also have
+ * checked that the database has a node, or its owner could have created a schema "raft" of its own.
+ */
+extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask task, const char *argument,
+									  int max_workers, RaftTime deadline);
+
+/*
+ * Returns the OIDs of this server's other databases that have a node, even a stopped one, if the current
+ * database is the main one; else NIL.  Those that are being created or dropped do not count.
+ */
+extern List *raft_other_node_databases(void);
+
+/*
+ * Returns true if a status function may show the session's role the names, keys and errors of a database.
+ * For another database than the current one, the role needs CONNECT there, and must have REPLICATION or
+ * the privileges of the predefined role "privileged".
+ */
+extern bool raft_may_see_database(Oid database, Oid privileged);
+
+/*
+ * Returns a copy of a text in this encoding that is valid in the current database.  Only ASCII is kept of a
+ * text in another encoding, since a conversion could fail.
+ */
+extern char *raft_text_from_encoding(const char *text, int encoding);
+
+extern PGDLLEXPORT void raft_inspector_main(Datum arg);
+
+#endif							/* RAFT_MEMBERSHIP_ASK_DATABASES_H */

@@ -1,0 +1,188 @@
+/*-------------------------------------------------------------------------
+ *
+ * member_findings.c
+ *	  The findings of raft_check() about who belongs to the group.
+ *
+ * raft_recover() begins a new group while the members of the old one still have their data.  If a majority of
+ * them is started again, there are two leaders.  So we look for both sides of that here, and neither side must
+ * be advised to start a server.  The recovered node remembers the id of its former group, which tells these
+ * cases from a stranger that merely has a member's address.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "membership/membership.h"
+#include "membership/standing.h"
+#include "miscadmin.h"
+#include "server/group/node_label.h"
+#include "server/net/link.h"
+#include "server/net/refusals.h"
+#include "status/findings.h"
+#include "utils/timestamp.h"
+
+/* Calls raft.standing() on these servers, a List of RaftGroupMember, and returns an array of the answers. */
+static RaftAnswer *
+ask_standing(const RaftNodeRow *self, const List *servers)
+{
+	RaftAnswer *answers = palloc0(sizeof(RaftAnswer) * RAFT_MAX_MEMBERS);
+	RaftGivenMembers asked = {0};
+
+	foreach_ptr(const RaftGroupMember, server, servers)
+		asked.item[asked.n++] = (RaftGivenMember) {.name = server->name,.conninfo = server->conninfo};
+	raft_ask_standing(self->node, &asked, answers);
+	return answers;
+}
+
+/* Returns true if an answer to raft.standing() has this group id in this column. */
+static bool
+names_group(const RaftAnswer *answer, int column, const uint8 *group_id)
+{
+	static const uint8 none[RAFT_GROUP_ID_BYTES];
+
+	return memcmp(group_id, none, sizeof(none)) != 0 && raft_has_answered(answer, column, raft_group_id_text(group_id));
+}
+
+/*
+ * Adds a finding for each member that has left our group by raft_recover().  If there is none, and we have no
+ * leader, adds one for each member whose address leads to another group.
+ */
+static List *
+check_other_groups(const RaftCluster *cluster)
+{
+	List	   *strangers = NIL;
+	List	   *others = NIL;
+	List	   *replaced = NIL;
+	RaftNodeRow self;
+	RaftAnswer *answers;
+
+	for (int i = 0; i < cluster->n_servers; i++)
+	{
+		if (cluster->main->nodes[i].state != STATE_OTHER_GROUP)
+			continue;
+		strangers = lappend(strangers, unconstify(RaftGroupMember *, &cluster->servers[i].member));
+		others = raft_add_state_finding(others, cluster, cluster->main, i);
+	}
+	if (strangers == NIL)
+		return NIL;
+
+	/*
+	 * Our connection strings lead to the main database, which a session in another one cannot
+	 * compare.
+	 */
+	if (cluster->current != cluster->main || !raft_node_row_read(&self))
+		return others;
+	answers = ask_standing(&self, strangers);
+	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
+	{
+		if (names_group(answer, STANDING_FORMER_GROUP, self.group_id))
+			replaced = raft_add_finding(replaced, "replaced group", NULL, self.node, answer->name,
+										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
+												 answer->name));
+	}
+	return replaced != NIL ? replaced : cluster->main->leader < 0 ? others : NIL;
+}
+
+/* A node that has failed may be a restored backup, whose members have been stopped on purpose. */
+List *
+raft_check_own_membership(const RaftCluster *cluster)
+{
+	RaftClusterState state = cluster->current->nodes[cluster->self].state;
+
+	if (state == STATE_FAILED || state == STATE_IN_RECOVERY || state == STATE_REMOVED)
+		return raft_add_state_finding(NIL, cluster, cluster->current, cluster->self);
+	return check_other_groups(cluster);
+}
+
+/* Adds the finding for a server that is listed but is no member, by its answer to raft.standing(). */
+static List *
+add_non_member(List *findings, const RaftNodeRow *self, const RaftAnswer *answer)
+{
+	if (names_group(answer, STANDING_GROUP, self->former_group) && !raft_has_answered(answer, STANDING_STATE, "empty"))
+		return raft_add_finding(findings, "former member", NULL, answer->name, NULL,
+								raft_has_answered(answer, STANDING_STATE, "working") ?
+								"It is still in the group from before raft_recover(), which has a leader of its own." :
+								"It is still in the group from before raft_recover(), which could elect a leader of its own.");
+	if (raft_has_answered(answer, STANDING_STATE, "empty") || raft_has_answered(answer, STANDING_STATE, "forming"))
+		return raft_add_finding(findings, "waiting", NULL, answer->name, NULL,
+								"It is empty, and has not joined yet. If this lasts, raft_state() there says why.");
+	return raft_add_finding(findings, "no member", NULL, answer->name, NULL,
+							psprintf("It is in raft_pg.members, but not in the group%s.",
+									 answer->error != NULL ? ", and does not answer" : ", and has data of its own"));
+}
+
+/* Returns the findings about the servers in raft_pg.members that are no members. */
+static List *
+check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
+{
+	List	   *findings = NIL;
+	List	   *missing = NIL;
+	RaftGroup  *group = raft_my_group();
+	RaftAnswer *answers;
+
+	foreach_ptr(RaftGroupMember, listed, raft_listed_servers())
+	{
+		bool		is_member = false;
+
+		for (int i = 0; i < cluster->n_servers; i++)
+			is_member |= strcmp(cluster->servers[i].member.name, listed->name) == 0;
+		if (!is_member)
+			missing = lappend(missing, listed);
+	}
+	answers = ask_standing(self, missing);
+	for (int i = 0; i < list_length(missing); i++)
+	{
+		/* It may have joined while we were asking. */
+		if (group == NULL || raft_member_by_name(group, answers[i].name) == NULL)
+			findings = add_non_member(findings, self, &answers[i]);
+	}
+	return findings;
+}
+
+/*
+ * Adds a finding if a member of our former group has lately tried to open a stream, which it does for as long
+ * as it runs.  That finds those whose addresses we no longer know.
+ */
+static List *
+check_refused_streams(List *findings, const RaftNodeRow *self)
+{
+	RaftStreamRefusal refusal;
+
+	if (!raft_refusals_get(0, &refusal) || refusal.name[0] == '\0' ||
+		memcmp(refusal.group_id, self->former_group, RAFT_GROUP_ID_BYTES) != 0 ||
+		TimestampDifferenceExceeds(refusal.last, GetCurrentTimestamp(), RAFT_LINK_MAX_REFUSED_BACKOFF_MS * 3 / 2))
+		return findings;
+	foreach_ptr(const RaftGroupMember, listed, raft_listed_servers())
+	{
+		if (strcmp(listed->name, refusal.name) == 0)
+			return findings;	/* we have just asked it */
+	}
+	return raft_add_finding(findings, "former member", NULL, pstrdup(refusal.name), NULL,
+							psprintf("It is still in the group from before raft_recover(), and has tried to connect at %s.",
+									 timestamptz_to_str(refusal.last)));
+}
+
+List *
+raft_check_members(const RaftCluster *cluster)
+{
+	List	   *findings = NIL;
+	RaftNodeRow self;
+
+	if (!raft_node_row_read(&self) || !raft_cluster_node_runs(&cluster->current->nodes[cluster->self]))
+		return NIL;
+	if (raft_roles_database() == MyDatabaseId && strcmp(self.node, raft_node_name) == 0)
+	{
+		findings = check_listed(cluster, &self);
+		for (int i = 0; i < cluster->n_servers && raft_starts_from_settings(MyDatabaseId); i++)
+		{
+			const RaftGroupMember *member = &cluster->servers[i].member;
+			const char *missing = raft_conninfo_missing_options(member->conninfo, raft_member_options);
+
+			if (missing != NULL && member->conninfo[0] != '\0')
+				findings = raft_add_finding(findings, "member options", NULL, member->name, "raft_pg.member_options",
+											psprintf("The members connect to it without this setting's value of %s.",
+													 missing));
+		}
+	}
+	return check_refused_streams(findings, &self);
+}

@@ -21,7 +21,9 @@ UNION ALL
     FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
     WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
 UNION ALL
+-- A restart is the last thing that a server with a "missing preload" needs.
 SELECT 'pending restart', name, '' FROM raft.pending_restarts() name
+    WHERE name <> 'shared_preload_libraries' OR (SELECT raft.files_preload_library())
 UNION ALL
 -- Without the subquery, the files would be read once for each setting.
 SELECT 'missing preload', name, '' FROM pg_settings

@@ -82,7 +82,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"waiting", "error", "tasks/troubleshooting.md#a-server-waits-for-its-group",
-		"Wait: the server joins by itself. If the detail names an obstacle, remove it."
+		"Wait: the server joins by itself. If this lasts, remove the obstacle that raft_check() on that server names, and reload it."
 	},
 	{
 		"copying", "error", "concepts/snapshots.md#snapshots",

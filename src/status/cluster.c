@@ -157,6 +157,13 @@ check_report(RaftAnswer *report)
 		report->n_rows = 0;
 }
 
+/* The error is that of check_members_role().  A server that starts or stops has the same SQLSTATE. */
+bool
+raft_server_is_new(const RaftAnswer *answer)
+{
+	return answer->is_not_ready && answer->error != NULL && strstr(answer->error, "has not created role") != NULL;
+}
+
 /* Gets the report of each server.  "group" is that of the servers' connection strings; NULL = our own. */
 static void
 ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
@@ -360,6 +367,8 @@ judge_missing_node(const RaftCluster *cluster, RaftClusterDatabase *database, in
 	}
 	else if (report->is_of_other_group)
 		conclude_state(node, STATE_OTHER_GROUP, "the server at its address belongs to another Raft group");
+	else if (raft_server_is_new(report))
+		conclude_state(node, STATE_WAITING, report->error);
 	else if (heard != NULL && report->error != NULL)
 		conclude_state(node, state_named(heard),
 					   psprintf("it reports that it cannot serve clients, and its server does not answer: %s",

@@ -104,6 +104,9 @@ extern RaftCluster *raft_cluster_collect(void);
  */
 extern List *raft_listed_servers(void);
 
+/* Returns true if a server runs, but has refused us because it is too new to have the members' role. */
+extern bool raft_server_is_new(const RaftAnswer *answer);
+
 /* Returns the seconds in a report's interval, or -1 for NULL. */
 extern double raft_report_seconds(const char *interval);
 

@@ -103,9 +103,9 @@ add_non_member(List *findings, const RaftNodeRow *self, const RaftAnswer *answer
 								raft_has_answered(answer, STANDING_STATE, "working") ?
 								"It is still in the group from before raft_recover(), which has a leader of its own." :
 								"It is still in the group from before raft_recover(), which could elect a leader of its own.");
-	if (raft_has_answered(answer, STANDING_STATE, "empty") || raft_has_answered(answer, STANDING_STATE, "forming"))
-		return raft_add_finding(findings, "waiting", NULL, answer->name, NULL,
-								"It is empty, and has not joined yet. If this lasts, raft_state() there says why.");
+	if (raft_has_answered(answer, STANDING_STATE, "empty") || raft_has_answered(answer, STANDING_STATE, "forming") ||
+		raft_server_is_new(answer))
+		return raft_add_finding(findings, "waiting", NULL, answer->name, NULL, "It is new, and has not joined yet.");
 	return raft_add_finding(findings, "no member", NULL, answer->name, NULL,
 							psprintf("It is in raft_pg.members, but not in the group%s.",
 									 answer->error != NULL ? ", and does not answer" : ", and has data of its own"));

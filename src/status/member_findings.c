@@ -23,14 +23,14 @@
 
 /* Calls raft.standing() on these servers, a List of RaftGroupMember, and returns an array of the answers. */
 static RaftAnswer *
-ask_standing(const RaftNodeRow *self, const List *servers)
+ask_standing(const char *self, const List *servers)
 {
 	RaftAnswer *answers = palloc0(sizeof(RaftAnswer) * RAFT_MAX_MEMBERS);
 	RaftGivenMembers asked = {0};
 
 	foreach_ptr(const RaftGroupMember, server, servers)
 		asked.item[asked.n++] = (RaftGivenMember) {.name = server->name,.conninfo = server->conninfo};
-	raft_ask_standing(self->node, &asked, answers);
+	raft_ask_standing(self, &asked, answers);
 	return answers;
 }
 
@@ -53,7 +53,8 @@ check_other_groups(const RaftCluster *cluster)
 	List	   *strangers = NIL;
 	List	   *others = NIL;
 	List	   *replaced = NIL;
-	RaftNodeRow self;
+	const char *self = cluster->servers[cluster->self].member.name;
+	const char *group_id = cluster->main->nodes[cluster->self].column[REPORT_GROUP_ID];
 	RaftAnswer *answers;
 
 	for (int i = 0; i < cluster->n_servers; i++)
@@ -63,20 +64,15 @@ check_other_groups(const RaftCluster *cluster)
 		strangers = lappend(strangers, unconstify(RaftGroupMember *, &cluster->servers[i].member));
 		others = raft_add_state_finding(others, cluster, cluster->main, i);
 	}
-	if (strangers == NIL)
-		return NIL;
-
-	/*
-	 * Our connection strings lead to the main database, which a session in another one cannot
-	 * compare.
-	 */
-	if (cluster->current != cluster->main || !raft_node_row_read(&self))
+	if (strangers == NIL || group_id == NULL)
 		return others;
-	answers = ask_standing(&self, strangers);
+
+	/* Our connection strings lead to the main database, so we compare that one's group, wherever we are. */
+	answers = ask_standing(self, strangers);
 	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
 	{
-		if (names_group(answer, STANDING_FORMER_GROUP, self.group_id))
-			replaced = raft_add_finding(replaced, "replaced group", NULL, self.node, answer->name,
+		if (raft_has_answered(answer, STANDING_FORMER_GROUP, group_id))
+			replaced = raft_add_finding(replaced, "replaced group", NULL, self, answer->name,
 										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
 												 answer->name));
 	}
@@ -129,7 +125,7 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 		if (!is_member)
 			missing = lappend(missing, listed);
 	}
-	answers = ask_standing(self, missing);
+	answers = ask_standing(self->node, missing);
 	for (int i = 0; i < list_length(missing); i++)
 	{
 		/* It may have joined while we were asking. */

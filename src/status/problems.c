@@ -26,7 +26,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"other group", "error", "tasks/operations.md#change-an-address",
-		"Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() in the main database of both servers."
+		"Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() on the server at its address. If that finds no error, remove the member with raft_remove_node()."
 	},
 	{
 		"removed", "error", "tasks/operations.md#join-again",
@@ -38,7 +38,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"failed", "error", "tasks/troubleshooting.md#symptoms",
-		"Follow the hint in the detail. If there is none, and the others have a leader, replace the node."
+		"Follow the hint in the detail if it fits. If it does not, and the others have a leader, stop that server, move its data directory away, and start an empty server in its place."
 	},
 	{
 		"not checked", "error", "reference/functions.md#raft_check",

@@ -54,7 +54,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"no leader", "error", "tasks/troubleshooting.md#there-is-no-leader",
-		"Bring back a majority of the voters, with their data; the other findings say who is missing. Only if they are lost for good, follow the page."
+		"Unless the group was recovered without them, bring back a majority of the voters, with their data; the other findings say who is missing. Only if they are lost for good, follow the page."
 	},
 	{
 		"election", "error", "tasks/troubleshooting.md#there-is-no-leader",
@@ -62,7 +62,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"unreachable", "error", "tasks/operations.md#replace-a-node",
-		"Start its server, or repair the connection. If it has moved, correct raft_pg.members. If its data is lost, start an empty server in its place."
+		"If its data is lost, or the group was recovered without it, start an empty server in its place. If it has moved, correct raft_pg.members. Otherwise start its server, or repair the connection."
 	},
 	{
 		"no member", "error", "tasks/operations.md#join-again",

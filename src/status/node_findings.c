@@ -125,6 +125,19 @@ check_lag(List *findings, const RaftClusterDatabase *database, const RaftCluster
 									 column[REPORT_REPLAY_ENTRIES] != NULL ? column[REPORT_REPLAY_ENTRIES] : "0"));
 }
 
+/*
+ * Returns true if a node's reason says that its Raft snapshot has failed.  After the node's own troubles, the
+ * reason quotes the peers that refuse it, and their snapshots do not count.
+ */
+static bool
+has_failed_snapshot(const char *reason)
+{
+	const char *failure = reason != NULL ? strstr(reason, RAFT_SNAPSHOT_FAILED) : NULL;
+	const char *quotation = reason != NULL ? strstr(reason, " refuses this node: ") : NULL;
+
+	return failure != NULL && (quotation == NULL || failure < quotation);
+}
+
 /* Adds the findings about one database on one server. */
 static List *
 check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase *database, int server)
@@ -132,7 +145,7 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 	const RaftClusterNode *node = &database->nodes[server];
 	const char *name = cluster->servers[server].member.name;
 	const char *reason = node->column[REPORT_REASON];
-	bool		lacks_snapshot = reason != NULL && strstr(reason, RAFT_SNAPSHOT_FAILED) != NULL;
+	bool		lacks_snapshot = has_failed_snapshot(reason);
 
 	if (lacks_snapshot)
 		findings = raft_add_finding(findings, "failed snapshot", database->name, name, NULL, reason);

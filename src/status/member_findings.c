@@ -107,6 +107,18 @@ add_non_member(List *findings, const RaftNodeRow *self, const RaftAnswer *answer
 									 answer->error != NULL ? ", and does not answer" : ", and has data of its own"));
 }
 
+/* Returns true if one of the cluster's servers has this name. */
+static bool
+is_member(const RaftCluster *cluster, const char *name)
+{
+	for (int i = 0; i < cluster->n_servers; i++)
+	{
+		if (strcmp(cluster->servers[i].member.name, name) == 0)
+			return true;
+	}
+	return false;
+}
+
 /* Returns the findings about the servers in raft_pg.members that are no members. */
 static List *
 check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
@@ -118,11 +130,7 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 
 	foreach_ptr(RaftGroupMember, listed, raft_listed_servers())
 	{
-		bool		is_member = false;
-
-		for (int i = 0; i < cluster->n_servers; i++)
-			is_member |= strcmp(cluster->servers[i].member.name, listed->name) == 0;
-		if (!is_member)
+		if (!is_member(cluster, listed->name))
 			missing = lappend(missing, listed);
 	}
 	answers = ask_standing(self->node, missing);
@@ -137,10 +145,11 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 
 /*
  * Adds a finding if a member of our former group has lately tried to open a stream, which it does for as long
- * as it runs.  That finds those whose addresses we no longer know.
+ * as it runs.  That finds those whose addresses we no longer know.  "asked" lists the servers whose present
+ * state we know better.
  */
 static List *
-check_refused_streams(List *findings, const RaftNodeRow *self)
+check_refused_streams(List *findings, const RaftCluster *cluster, const RaftNodeRow *self, const List *asked)
 {
 	RaftStreamRefusal refusal;
 
@@ -148,10 +157,12 @@ check_refused_streams(List *findings, const RaftNodeRow *self)
 		memcmp(refusal.group_id, self->former_group, RAFT_GROUP_ID_BYTES) != 0 ||
 		TimestampDifferenceExceeds(refusal.last, GetCurrentTimestamp(), RAFT_LINK_MAX_REFUSED_BACKOFF_MS * 3 / 2))
 		return findings;
-	foreach_ptr(const RaftGroupMember, listed, raft_listed_servers())
+	if (is_member(cluster, refusal.name))
+		return findings;		/* an empty server has taken its place since */
+	foreach_ptr(const RaftGroupMember, server, asked)
 	{
-		if (strcmp(listed->name, refusal.name) == 0)
-			return findings;	/* we have just asked it */
+		if (strcmp(server->name, refusal.name) == 0)
+			return findings;
 	}
 	return raft_add_finding(findings, "former member", NULL, pstrdup(refusal.name), NULL,
 							psprintf("It is still in the group from before raft_recover(), and has tried to connect at %s.",
@@ -162,12 +173,14 @@ List *
 raft_check_members(const RaftCluster *cluster)
 {
 	List	   *findings = NIL;
+	List	   *asked = NIL;
 	RaftNodeRow self;
 
 	if (!raft_node_row_read(&self) || !raft_cluster_node_runs(&cluster->current->nodes[cluster->self]))
 		return NIL;
 	if (raft_roles_database() == MyDatabaseId && strcmp(self.node, raft_node_name) == 0)
 	{
+		asked = raft_listed_servers();
 		findings = check_listed(cluster, &self);
 		for (int i = 0; i < cluster->n_servers && raft_starts_from_settings(MyDatabaseId); i++)
 		{
@@ -180,5 +193,5 @@ raft_check_members(const RaftCluster *cluster)
 													 missing));
 		}
 	}
-	return check_refused_streams(findings, &self);
+	return check_refused_streams(findings, cluster, &self, asked);
 }

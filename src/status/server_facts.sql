@@ -99,9 +99,11 @@ SELECT 'incomplete database', datname, 'The main group does not list it yet.'
     WHERE own <> 0 AND own NOT IN (SELECT id FROM raft.databases) AND raft_is_leader()
         AND current_setting('raft_pg.databases') = '*' AND current_database() = 'postgres'
 UNION ALL
--- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.
+-- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.  One that has
+-- the name of a replicated database cannot be adopted, and is the obstacle of an "incomplete database".
 SELECT 'local database', datname, '' FROM pg_database d
     WHERE NOT raft.is_node(oid) AND raft.database_id(datname) = 0 AND datname <> current_database()
+        AND datname NOT IN (SELECT name FROM raft.databases WHERE state <> 'dropped')
         AND (oid >= 16384 OR NOT datistemplate AND EXISTS (
             SELECT FROM pg_ls_dir('base/' || d.oid, true, false) file
                 WHERE substring(file FROM '^\d+$')::oid >= 16384))

@@ -12,6 +12,8 @@
 #include "membership/ask_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
+#include "server/group/node_label.h"
 #include "status/findings.h"
 #include "utils/lsyscache.h"
 
@@ -108,6 +110,10 @@ check_missing_node(void)
 	const char *database = get_database_name(MyDatabaseId);
 	const char *reason = raft_node_state(MyDatabaseId)->reason;
 
+	/* Although '*' covers its name, it does not wait for any group. */
+	if (raft_replicates_server() && raft_database_label(MyDatabaseId).state == RAFT_DATABASE_LOCAL)
+		return raft_add_finding(NIL, "local database", NULL, raft_node_name, database,
+								"This database of its server is not replicated.");
 	return raft_add_finding(NIL, reason == NULL ? "not started" : "waiting", database, NULL, NULL,
 							reason == NULL ? "This database is no node of a group." : reason);
 }

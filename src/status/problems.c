@@ -234,7 +234,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"local database", "warning", "concepts/databases.md#exceptions",
-		"If it must survive a failover, call raft_start() in it while its server leads."
+		"If it must survive a failover, create the extension raft_pg in it, and call raft_start() there while its server leads."
 	}
 };
 

@@ -46,7 +46,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"not started", "error", "reference/groups-in-sql.md",
-		"Call raft_start()."
+		"If its group exists, set raft_pg.databases, raft_pg.node and raft_pg.members as on the members, and reload. Only to begin a new group, call raft_start()."
 	},
 	{
 		"missing preload", "error", "tasks/troubleshooting.md#a-server-was-started-without-raft_pg",

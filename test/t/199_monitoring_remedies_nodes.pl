@@ -1,0 +1,343 @@
+# The findings of raft_check() about leaders, nodes and databases that do not work are planted, and their remedies
+# are followed to the letter.  See RaftPlants.
+
+use strict;
+use warnings;
+
+use Errno qw(ENOSPC);
+use PostgreSQL::Test::Utils;
+use RaftDatabases;
+use RaftInjection;
+use RaftPlants qw(sql start_empty $founds $revives);
+use RaftPreload;
+use Test::More;
+
+# Neither a repair nor the end of a blocker may take a finding away before its remedy does.
+my $cluster = RaftDatabases->new(
+	proxy    => 1,
+	settings => {
+		'allow_in_place_tablespaces' => 'on',
+		'raft_pg.max_apply_delay'    => -1,
+		'raft_pg.repair_delay'       => -1 });
+my @all = $cluster->names;
+my ($injection, $session);
+
+sub stop { $cluster->node($_)->stop foreach @_; return; }
+sub file { return $cluster->node($_[0])->data_dir . "/$_[1]"; }
+
+# Gives all servers these settings of raft_pg until the next call, and waits until they have one of them.
+sub deviate
+{
+	my ($setting, $value) = @_;
+
+	$cluster->deviate($setting => $value);
+	$cluster->wait_for($_, "SELECT current_setting('raft_pg.$setting') = '$value'") foreach @all;
+	return;
+}
+
+# The table "stored" is on a disk of its own, which can fill up.
+sub add_disk
+{
+	sql($_, postgres => 'SET raft_pg.local_writes = on', q{CREATE TABLESPACE fast LOCATION ''})
+	  foreach @_;
+	return;
+}
+sub fill_disk { return append_to_file(file($_[0], 'trouble'), ENOSPC . " pg_tblspc\n"); }
+sub free_disk { return unlink file($_[0], 'trouble'); }
+
+sub with_disk
+{
+	add_disk(@all);
+	return $cluster->define('CREATE TABLE stored (id int) TABLESPACE fast');
+}
+
+sub without_disk
+{
+	$cluster->define('DROP TABLE stored');
+	sql($_, postgres => 'SET raft_pg.local_writes = on', 'DROP TABLESPACE fast') foreach @all;
+	return;
+}
+
+sub create_local
+{
+	return sql($_[0], postgres => 'SET raft_pg.local_databases = on', "CREATE DATABASE $_[1]");
+}
+
+sub drop_database
+{
+	$cluster->settle;
+	return sql($cluster->leader, postgres => "DROP DATABASE $_[0] (FORCE)");
+}
+
+sub heal
+{
+	$cluster->proxy->heal_all;
+	return $cluster->node($_[0]{node})->reload;
+}
+
+sub alter_members
+{
+	my ($statement) = $_[0]{remedy} =~ /: (SELECT .*)/;
+	return sql(a => postgres => $statement);
+}
+
+sub hold_copy
+{
+	$injection = RaftInjection->new($cluster, $_[0]);
+	return $injection->set('snapshot_rows', 'wait');
+}
+
+my $each_member = join '; ', map { "$_ member options raft_pg.member_options" } @all;
+
+my @plants = (
+	{   problem => 'no leader',
+		plant   => sub { stop(qw(b c)) },
+		shows   => 'no leader; b unreachable; c unreachable',
+		never   => $founds,
+		remedy  =>
+		  'Unless the group was recovered without them, bring back a majority of the voters, with their data; the other findings say who is missing. Only if they are lost for good, follow the page.',
+		follow => sub { $cluster->start_again('b') },
+		clean  => sub { $cluster->start_again('c') } },
+	{   problem => 'election',
+		case    => 'it ends',
+		plant   =>
+		  sub { deviate(election_timeout => '10min'); stop(@all); $cluster->start_again(@all) },
+		shows  => 'election',
+		never  => $revives,
+		remedy => 'Wait for the election. If it does not end, follow the other findings.',
+		follow => sub { $cluster->deviate } },    # instead of waiting for ten minutes
+	{   problem => 'election',
+		case    => 'it does not end',
+		plant   => sub { deviate(election_timeout => '10min'); $cluster->pause('a') },
+		shows   => 'election; a unreachable',
+		never   => $founds,
+		follow  => sub { $cluster->resume('a') },
+		clean   => sub { $cluster->deviate } },
+	{   problem => 'waiting',
+		plant   => sub {
+			$cluster->configure(['c'], node => '');
+			start_empty('c');
+			sql(c => postgres => 'CREATE EXTENSION raft_pg', 'CREATE ROLE early');
+			$cluster->configure(['c'], node => 'c');
+		},
+		shows  => { a => 'postgres c waiting', c => 'postgres waiting' },
+		never  => $founds,
+		remedy =>
+		  'Wait: the server joins by itself. If this lasts, remove the obstacle that raft_check() on that server names, and reload it.',
+		follow => sub {
+			my ($role) = RaftPlants::findings($_[0]{node})->[0]{detail} =~ /it has role (".*")/;
+			sql($_[0]{node}, postgres => "DROP ROLE $role", 'SELECT pg_reload_conf()');
+		}
+	},
+	{   problem => 'copying',
+		case    => 'a server is being filled',
+		plant   => sub {
+			start_empty('c', sub { hold_copy('c') });
+			$injection->wait_reached('snapshot_rows');
+		},
+		shows  => qr/^\w+ c copying$/,
+		never  => $revives,
+		remedy => 'Wait, and stop no server meanwhile. raft_cluster shows the progress.',
+		follow => sub { $injection->clear('snapshot_rows') } },
+	{   problem => 'copying',
+		case    => 'a node is being repaired while another server is away',
+		plant   => sub {
+			hold_copy('b');
+			($session = $cluster->client('b'))->send_query('SELECT raft_repair()');
+			$injection->wait_reached('snapshot_rows');
+			stop('c');
+		},
+		shows  => 'c unreachable; app b copying',
+		never  => $founds,
+		follow => sub { $injection->clear('snapshot_rows'); $session->answer },
+		clean  => sub { $cluster->start_again('c') } },
+	{   problem => 'failed snapshot',
+		plant   => sub { with_disk(); start_empty('c') },
+		shows   => 'app c failed snapshot; c tablespace fast',
+		detail  => qr/tablespace "fast"/,
+		never   => $founds,
+		remedy  => 'Remove the cause that the detail names. The node tries again by itself.',
+		follow  => sub { add_disk($_[0]{node}) },
+		clean   => sub { $cluster->settle; $cluster->catch_up; without_disk() } },
+	{   problem => 'too few voters',
+		plant   => sub {
+			stop('c');
+			sql(a => postgres => q{SELECT raft_remove_node('c')});
+			$cluster->configure(\@all, members => $cluster->list(qw(a b)));
+		},
+		shows  => 'postgres too few voters',
+		never  => $revives,
+		remedy => 'Add empty servers until three vote. One of them can be a witness.',
+		follow =>
+		  sub { $cluster->configure(\@all, members => $cluster->list(@all)); start_empty('c') } },
+	{   problem => 'member options',
+		case    => 'all members run',
+		plant   => sub { deviate(member_options => 'user=raft keepalives_count=7') },
+		shows   => $each_member,
+		detail  => qr/keepalives_count/,
+		never   => $revives,
+		remedy  =>
+		  q{On the leader, in the main database: SELECT raft_alter_node(node, current_setting('raft_pg.member_options')) FROM raft.members},
+		follow => \&alter_members },
+	{   problem => 'member options',
+		case    => 'a member is away',
+		plant   => sub { deviate(member_options => 'user=raft keepalives_count=8'); stop('c') },
+		shows   => "c unreachable; $each_member",
+		never   => $founds,
+		follow  => sub {
+			note eval { alter_members(@_) } // $@;
+			$cluster->start_again('c');
+			RaftPlants::wait_no_error();
+			alter_members(@_);
+		},
+		clean => sub { $cluster->deviate } },
+	{   problem => 'cut off',
+		plant   => sub { $cluster->proxy->reset(['b'], ['a']) },
+		shows   => { c => qr/b cut off/ },
+		never   => $founds,
+		remedy  =>
+		  'Wait for a few seconds. If this lasts, let that server and the leader connect to each other; pg_stat_raft_replication on both has the errors.',
+		follow => sub { $cluster->proxy->heal_all } },
+	{   problem => 'missing link',
+		plant   => sub { $cluster->proxy->command('reset', 'b', 'c') },
+		shows   => { a => 'b missing link c' },
+		remedy  =>
+		  'Wait for a few seconds. If this lasts, remove the cause that the detail names, and reload that server.',
+		follow => \&heal },
+	{   problem => 'not running',
+		plant   => sub { sql(b => app => 'SELECT raft_stop()') },
+		shows   => 'app b not running',
+		remedy  => 'Call raft_start() in that database on that server.',
+		follow  => sub { sql($_[0]{node}, $_[0]{database}, 'SELECT raft_start()') } },
+	{   problem => 'unavailable',
+		plant   => sub { with_disk(); fill_disk('b') },
+		shows   => 'app b unavailable',
+		detail  => qr/No space left on device/,
+		remedy  => 'Remove the cause that the detail names. The node recovers by itself.',
+		follow  => sub { free_disk($_[0]{node}) },
+		clean   => \&without_disk },
+	{   problem => 'stuck',
+		case    => 'a disk is full',
+		plant   =>
+		  sub { with_disk(); fill_disk('b'); sql(a => app => 'INSERT INTO stored VALUES (1)') },
+		shows  => 'app b stuck',
+		detail => qr/No space left on device/,
+		remedy =>
+		  'Remove the cause that the detail names, such as a full disk. If there is none to remove, call raft_repair() in that database on that server.',
+		follow => sub { free_disk($_[0]{node}) },
+		clean  => \&without_disk },
+	{   problem => 'stuck',
+		case    => 'a row is missing',
+		plant   => sub {
+			$cluster->define('CREATE TABLE item AS SELECT 1 AS id');
+			$cluster->locally(b => 'DELETE FROM item');
+			sql(a => app => 'UPDATE item SET id = 2');
+		},
+		shows  => 'app b stuck',
+		follow => sub { sql($_[0]{node}, $_[0]{database}, 'SELECT raft_repair()') } },
+	{   problem => 'lag',
+		plant   => sub {
+			$cluster->define('CREATE TABLE report (id int)');
+			($session = $cluster->client('b'))->run('BEGIN', 'TABLE report');
+			sql(a => app => 'ALTER TABLE report ADD note text');
+		},
+		shows  => 'app b lag',
+		detail => qr/lock on .*report.*process \d+/,
+		remedy =>
+		  q{Wait while the lag shrinks. If the detail names a lock, end the transaction that holds it. Otherwise look at that server's disk and network.},
+		follow => sub {
+			sql($_[0]{node}, postgres => "SELECT pg_terminate_backend($_)")
+			  foreach $_[0]{detail} =~ /process (\d+)/g;
+		}
+	},
+	{   problem => 'change in doubt',
+		plant   => sub {
+			sql(a => postgres => 'CREATE ROLE doubted');
+			$injection = RaftInjection->new($cluster, 'a');
+			$injection->set('prepared', 'wait');
+			($session = $cluster->client('a'))
+			  ->send_query('CREATE TABLE doubt (); ALTER ROLE doubted LOGIN');
+			$injection->wait_reached('prepared');
+			sql($_, app => 'SELECT raft_stop()') foreach qw(b c);
+			$injection->clear('prepared');
+		},
+		shows =>
+		  qr/^app no leader; postgres a change in doubt \S+; app b not running; app c not running$/,
+		detail => qr/database "app"/,
+		remedy =>
+		  'Bring back a majority for that database. Only if it is gone for good, call raft.finish_cross_group_change().',
+		follow => sub { sql($_, app => 'SELECT raft_start()') foreach qw(b c) } },
+	{   problem => 'incomplete database',
+		plant   => sub {
+			create_local(c => 'twin');
+			sql(c => twin => 'CREATE TABLE mine ()');
+			stop('c');
+			sql(a => postgres => 'CREATE DATABASE twin');
+			$cluster->start_again('c');
+		},
+		shows  => 'a incomplete database twin; c incomplete database twin',
+		remedy =>
+		  'If the detail names an obstacle, remove it. Otherwise wait: the servers complete the database by themselves once all of them run.',
+		follow => sub { sql(c => postgres => 'DROP DATABASE twin') },
+		clean  => sub { drop_database('twin') } },
+	{   problem => 'local database',
+		plant   =>
+		  sub { create_local(b => 'own'); sql(b => own => 'CREATE TABLE item AS SELECT 1 AS id') },
+		shows  => 'b local database own',
+		remedy =>
+		  'If it must survive a failover, create the extension raft_pg in it, and call raft_start() there while its server leads.',
+		follow => sub {
+			$cluster->lead($_[0]{node});
+			sql($_[0]{node}, $_[0]{object}, 'CREATE EXTENSION raft_pg', 'SELECT raft_start()');
+		},
+		clean => sub {
+			$cluster->settle;
+			is($cluster->rows(a => 'own'),
+				1, 'another server has the rows of a database that was local');
+			drop_database('own');
+		}
+	},
+	{   problem => 'local database',
+		case    => 'the caller is in it',
+		plant  => sub { create_local(a => 'plain'); sql(a => plain => 'CREATE EXTENSION raft_pg') },
+		ask    => { dbname => 'plain' },
+		shows  => { a      => 'a local database plain' },
+		follow => sub { sql($_[0]{node}, $_[0]{object}, 'SELECT raft_start()') },
+		clean  => sub { drop_database('plain') } },
+	{   problem => 'not started',
+		case    => 'its group exists',
+		plant   => sub {
+			start_empty('c', sub { $cluster->configure(['c'], databases => '') });
+			sql(c => postgres => 'CREATE EXTENSION raft_pg');
+		},
+		shows  => { c => 'postgres not started' },
+		remedy =>
+		  'If its group exists, set raft_pg.databases, raft_pg.node and raft_pg.members as on the members, and reload. Only to begin a new group, call raft_start().',
+		follow => sub { $cluster->configure(['c'], databases => '*') } },
+	{   problem => 'not checked',
+		plant   => sub {
+			sql(a => postgres => 'CREATE ROLE monitor LOGIN IN ROLE pg_monitor',
+				'REVOKE CONNECT ON DATABASE app FROM PUBLIC');
+		},
+		ask    => { user => 'monitor' },
+		shows  => 'app not checked',
+		detail => qr/CONNECT/,
+		remedy => 'Remove the cause that the detail names, and call raft_check() again.',
+		follow =>
+		  sub { sql(a => postgres => "GRANT CONNECT ON DATABASE $_[0]{database} TO monitor") } },
+	{   problem => 'missing privileges',
+		plant   => sub { $cluster->locally(b => 'ALTER ROLE raft NOBYPASSRLS') },
+		shows   => 'b missing privileges',
+		detail  => qr/"raft"/,
+		remedy  => 'Give that role REPLICATION, BYPASSRLS and pg_read_all_data.',
+		follow  => sub {
+			sql(a => postgres => 'ALTER ROLE raft REPLICATION BYPASSRLS',
+				'GRANT pg_read_all_data TO raft');
+		}
+	},);
+
+$ENV{LD_PRELOAD} = join ':', RaftPreload::compile('trouble'), $ENV{LD_PRELOAD} // ();
+$cluster->start;
+RaftPlants::prove($cluster, @plants);
+
+done_testing();

@@ -154,6 +154,11 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 	if (node->state == STATE_COPYING || (node->state == STATE_STARTING && lacks_snapshot) ||
 		(database != cluster->current && (node->has_main_state || node->state == STATE_WAITING)))
 		return findings;
+
+	/* What makes the main node fail, such as a copied data directory, is put right for all databases at once. */
+	if (database != cluster->current && database != cluster->main && node->state == STATE_FAILED &&
+		cluster->main->nodes[server].state == STATE_FAILED)
+		return findings;
 	if (problem_of(node->state) != NULL)
 		findings = raft_add_state_finding(findings, cluster, database, server);
 	else if (node->state == STATE_OK)

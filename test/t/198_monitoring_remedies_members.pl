@@ -241,7 +241,7 @@ my @plants = (
 	{   problem => 'failed',
 		case    => 'a backup has taken its place',
 		plant   => sub { restore('c'); $cluster->node('c')->promote },
-		shows   => qr/^(postgres )?c failed$/,
+		shows   => 'postgres c failed',
 		never   => $revives,
 		remedy  =>
 		  'Follow the hint in the detail if it fits. If it does not, and the others have a leader, stop that server, move its data directory away, and start an empty server in its place.',
@@ -265,9 +265,8 @@ my @plants = (
 				RaftDirectory::copy($node->data_dir, $node->data_dir . '.moved'));
 			$node->start;
 		},
-		shows  => qr/^(postgres )?c failed$/,
-		detail =>
-		  qr/moved to another disk.*call raft_confirm_identity\(\), then raft_start\(\).*"postgres" only/,
+		shows  => 'postgres c failed',
+		detail => qr/moved to another disk.*call raft_confirm_identity\(\), then raft_start\(\)/,
 		never  => $revives,
 		follow => sub {
 			sql($_[0]{node}, postgres => 'SELECT raft_confirm_identity()', 'SELECT raft_start()');

@@ -63,9 +63,17 @@ sub create_local
 	return sql($_[0], postgres => 'SET raft_pg.local_databases = on', "CREATE DATABASE $_[1]");
 }
 
+# Waits until all servers have a database.  One that is being adopted is not among those of settle() at first.
+sub wait_replicated
+{
+	my ($database) = @_;
+	return $cluster->wait_until("all servers to have $database",
+		sub { $cluster->settle =~ /\b$database\b/ });
+}
+
 sub drop_database
 {
-	$cluster->settle;
+	wait_replicated($_[0]);
 	return sql($cluster->leader, postgres => "DROP DATABASE $_[0] (FORCE)");
 }
 
@@ -185,7 +193,8 @@ my @plants = (
 		shows   => "c unreachable; $each_member",
 		never   => $founds,
 		follow  => sub {
-			note eval { alter_members(@_) } // $@;
+			ok(!eval { alter_members(@_); 1 },
+				'the remedy for "member options" fails while a member is away');
 			$cluster->start_again('c');
 			RaftPlants::wait_no_error();
 			alter_members(@_);
@@ -291,7 +300,7 @@ my @plants = (
 			sql($_[0]{node}, $_[0]{object}, 'CREATE EXTENSION raft_pg', 'SELECT raft_start()');
 		},
 		clean => sub {
-			$cluster->settle;
+			wait_replicated('own');
 			is($cluster->rows(a => 'own'),
 				1, 'another server has the rows of a database that was local');
 			drop_database('own');

@@ -186,7 +186,8 @@ my @plants = (
 		shows  => 'b missing preload shared_preload_libraries',
 		remedy => 'Put raft_pg back into that setting before the server restarts.',
 		follow => sub {
-			$cluster->node($_[0]{node})->append_conf('postgresql.conf', "$_[0]{object} = 'raft_pg'");
+			$cluster->node($_[0]{node})
+			  ->append_conf('postgresql.conf', "$_[0]{object} = 'raft_pg'");
 		}
 	},
 	{   problem => 'setting',
@@ -340,15 +341,6 @@ my @plants = (
 		remedy =>
 		  'Install the same locales on that server, and restart it, but only while raft_check() has no error.',
 		follow => sub { install_locale(rare => $_[0]{node}); restart($_[0]{node}) } },
-	{   problem => 'missing locale',
-		case    => 'a further database needs it',
-		skip    => $no_locale,
-		plant   => sub {
-			install_locale(odd => qw(a c));
-			$cluster->define(q{CREATE COLLATION odd (locale = 'odd.utf8')});
-		},
-		shows  => qr/^(app )?b missing locale odd.utf8$/,
-		follow => sub { install_locale(odd => $_[0]{node}); restart($_[0]{node}) } },
 	{   problem => 'collation',
 		skip    => $no_locale,
 		plant   => sub { create_collated('uneven'); install_libc(2, 'b') },

@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "server/group/database_label.h"
 #include "server/tables/role_keys.h"
+#include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/array.h"
@@ -496,6 +497,7 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 	List	   *wanted = list_copy(roles);
 	int			room = snapshot != NULL ? INT_MAX : MAX_STAND_IN_PARTS;
 
+	raft_assert(HaveRegisteredOrActiveSnapshot());	/* for the TOAST table of pg_parameter_acl */
 	foreach_ptr(const RaftRecord, record, records)
 	{
 		if (record->kind == RAFT_RECORD_ROLE)

@@ -63,7 +63,7 @@ extern RaftRecord *raft_describe_privilege(const char *name, const char *grantor
  * LOGIN.  Roles that have a RAFT_RECORD_ROLE in "records" are skipped.  Returns the extended list.
  *
  * Without a snapshot, as for a log entry, the stand-ins get only a limited number of memberships and
- * privileges in all.  A role that has too many gets none.
+ * privileges in all.  A role that has too many gets none.  Then a snapshot must be active, for detoasting.
  */
 extern List *raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot);
 

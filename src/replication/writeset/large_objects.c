@@ -342,8 +342,8 @@ raft_large_objects_encode(RaftStream *stream)
 
 	if (!is_any_written())
 		return;
-	send_stand_ins(&stream->data);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* detoasting needs an active snapshot */
+	send_stand_ins(&stream->data);
 	begin_segment(&output);
 	send_catalogs(&output, LargeObjectMetadataRelationId, true);
 	send_catalogs(&output, LargeObjectRelationId, false);

@@ -176,6 +176,36 @@ ok( !$cluster->node($follower)->log_contains('ERROR: +duplicate key'),
 	'an applier finds the role that the applier of another group is just committing');
 execute('app', 'DROP OWNED BY twin; DROP ROLE twin');
 
+# --- an applier that is behind creates dropped roles again ---
+
+# Runs the code while the follower's applier of this database is held.
+sub while_held
+{
+	my ($database, $code) = @_;
+	my $pid = applier_of($database);
+
+	$stop{$follower}->set('applier_iteration', "wait $pid");
+	kill 'HUP', $pid;
+	$stop{$follower}->wait_reached('applier_iteration');
+	$code->();
+	$stop{$follower}->clear('applier_iteration');
+	return;
+}
+
+while_held(
+	'app',
+	sub {
+		execute(
+			'postgres', 'CREATE ROLE giver; CREATE ROLE taker;
+			GRANT SET ON PARAMETER jit TO giver WITH GRANT OPTION;
+			SET ROLE giver; GRANT SET ON PARAMETER jit TO taker');
+		execute('app',      'GRANT SELECT ON page TO giver, taker');
+		execute('app',      'REVOKE ALL ON page FROM giver, taker');
+		execute('postgres', 'REVOKE SET ON PARAMETER jit FROM giver CASCADE; DROP ROLE giver, taker');
+		catch_up($follower, 'postgres');
+	});
+all_show(without('(giver|taker)'), 'a stand-in disappears although it is the grantor of another one');
+
 # --- a change costs what it changes ---
 
 # Returns a statement that executes this format() string for the numbers up to 100.
@@ -330,20 +360,6 @@ like(
 	'the refusal to drop postgres says what that means for a restore');
 
 # --- a follower applies the logs in another order ---
-
-# Runs the code while the follower's applier of this database is held.
-sub while_held
-{
-	my ($database, $code) = @_;
-	my $pid = applier_of($database);
-
-	$stop{$follower}->set('applier_iteration', "wait $pid");
-	kill 'HUP', $pid;
-	$stop{$follower}->wait_reached('applier_iteration');
-	$code->();
-	$stop{$follower}->clear('applier_iteration');
-	return;
-}
 
 sub await_waiting_applier
 {

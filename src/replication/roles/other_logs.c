@@ -176,7 +176,12 @@ raft_unused_role_drop(Oid role)
 	if (is_used(role))
 		return false;
 	raft_store_disable_role(role);
-	return raft_store_drop_role(role);
+	if (raft_store_drop_role(role))
+		return true;
+
+	/* It is still the grantor of a privilege on a parameter, and has just lost its comment. */
+	raft_unused_role_mark(role);
+	return false;
 }
 
 void

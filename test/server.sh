@@ -266,8 +266,10 @@ copy_server()
     bin=$root$("$PG_CONFIG" --bindir)
     pg_config=$bin/pg_config
     pg_major=$(major_version)
-    [ "$("$pg_config" --bindir)" = "$bin" ] ||
-        die "the copied pg_config in $bin does not report its own directory"
+    for directory in --bindir --pkglibdir --sharedir; do
+        [ "$("$pg_config" "$directory")" = "$root$("$PG_CONFIG" "$directory")" ] ||
+            die "the copied pg_config in $bin does not report its own directory for $directory"
+    done
 }
 
 # copy_sources directory: copies the sources without build products.

@@ -146,7 +146,7 @@ describe_started(RaftNodeState *node)
 		node->reason = pstrdup(error);
 	else if (state == RAFT_GROUP_STARTING)
 		node->reason = raft_group_snapshot_wanted(group) ? "waiting for a snapshot from another member" :
-			"waiting for the node worker to start";
+			RAFT_AWAITS_WORKER;
 	else if (node->is_running)
 		node->reason = trouble_text(group, &node->leadership, &node->status);
 }

@@ -17,6 +17,9 @@
 
 /* --- node_state.c --- */
 
+/* The reason of a node that is starting, and has not met any obstacle. */
+#define RAFT_AWAITS_WORKER	"waiting for the node worker to start"
+
 /* What raft_state() says about one database of this server. */
 typedef struct RaftNodeState
 {

@@ -204,7 +204,7 @@ sub write_rows
 		!$cluster->attempt(
 			$_, "INSERT INTO witnessed VALUES ($id)",
 			dbname  => $database,
-			options => '-c raft_pg.wait_timeout=1s') && push @$ids, $id;
+			options => '-c raft_pg.wait_timeout=1s -c lock_timeout=1s') && push @$ids, $id;
 	} @names;
 }
 

@@ -148,7 +148,10 @@ ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int
 		raft_ask_ahead(answer);
 	raft_ask_members(answer, 1, self_name, timeout_ms);
 
-	/* If the members' role lacks a privilege, our caller has it, and only needs to go to the leader. */
+	/*
+	 * If the members' role lacks a privilege, our caller has it, and only needs to go to the
+	 * leader.
+	 */
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
 		raft_require_leader(raft_group_require(), raft_deadline_in(raft_connect_timeout_ms));
 	raft_check_answer(answer, psprintf("node \"%s\", which leads the group", answer->name));

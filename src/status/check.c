@@ -132,7 +132,10 @@ check_group(void)
 		return findings;
 	foreach_ptr(RaftClusterDatabase, database, raft_is_main_database() ? cluster->databases : list_make1(cluster->current))
 	{
-		/* If this server has yet to get a database, we show its states, but neither reasons nor facts. */
+		/*
+		 * If this server has yet to get a database, we show its states, but neither reasons nor
+		 * facts.
+		 */
 		if (!OidIsValid(database->oid) || raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 			databases = lappend(databases, database);
 		else

@@ -67,7 +67,10 @@ check_other_groups(const RaftCluster *cluster)
 	if (strangers == NIL || group_id == NULL)
 		return others;
 
-	/* Our connection strings lead to the main database, so we compare that one's group, wherever we are. */
+	/*
+	 * Our connection strings lead to the main database, so we compare that one's group, wherever
+	 * we are.
+	 */
 	answers = ask_standing(self, strangers);
 	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
 	{
@@ -90,7 +93,10 @@ raft_check_own_membership(const RaftCluster *cluster)
 	if (state == STATE_FAILED || state == STATE_IN_RECOVERY || state == STATE_REMOVED)
 		return raft_add_state_finding(NIL, cluster, cluster->current, cluster->self);
 
-	/* Until its worker has read the log, a node may still show the members from before raft_recover(). */
+	/*
+	 * Until its worker has read the log, a node may still show the members from before
+	 * raft_recover().
+	 */
 	if (main_node->state == STATE_STARTING && reason != NULL && strcmp(reason, RAFT_AWAITS_WORKER) == 0)
 		return raft_add_state_finding(NIL, cluster, cluster->main, cluster->self);
 	return check_other_groups(cluster);

@@ -155,7 +155,10 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 		(database != cluster->current && (node->has_main_state || node->state == STATE_WAITING)))
 		return findings;
 
-	/* What makes the main node fail, such as a copied data directory, is put right for all databases at once. */
+	/*
+	 * What makes the main node fail, such as a copied data directory, is put right for all
+	 * databases at once.
+	 */
 	if (database != cluster->current && database != cluster->main && node->state == STATE_FAILED &&
 		cluster->main->nodes[server].state == STATE_FAILED)
 		return findings;

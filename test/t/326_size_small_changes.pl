@@ -5,7 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
-use RaftShorthand qw(everywhere run);
+use RaftShorthand qw(error everywhere run);
 use Test::More;
 
 my $cluster = RaftDatabases->new(
@@ -82,6 +82,20 @@ $cluster->locally($leader, 'ALTER ROLE r30 RENAME TO known_here');
 logged('REVOKE SELECT ON report FROM known_here');
 like(everywhere($rights), qr/^\w{32}$/,
 	'a role that only the leader has renamed can lose a privilege');
+
+# These roles have consecutive OIDs, so PostgreSQL itself would accept all of them.
+$cluster->define(repeat(2000, 'CREATE ROLE m#'));
+foreach my $object ('report', 'LARGE OBJECT 7')
+{
+	my ($some, $all) =
+	  map { "GRANT SELECT ON $object TO " . join ', ', map { "m$_" } 1 .. $_ } 1500, 2000;
+
+	is(error($leader, $some), '', "$object can have 1600 grantees");
+	like(
+		error($leader, $all),
+		qr/^54000 cannot replicate an access control list/,
+		"$object cannot have more grantees than would fit with other OIDs");
+}
 
 # --- rows with large values ---
 

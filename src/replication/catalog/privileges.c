@@ -211,9 +211,14 @@ void
 raft_privileges_look_back(RaftChange *change, Snapshot before)
 {
 	Form_pg_shdepend row = RAFT_FORM(pg_shdepend, change->row);
+	const Acl  *acl = change->is_new ? acl_of(change->catalog, change->row) : NULL;
 
-	if (change->is_new && acl_of(change->catalog, change->row) != NULL)
+	if (acl != NULL)
+	{
 		change->old_acl = stored_acl(change->catalog, change->row, before);
+		if (change->old_acl == NULL || ACL_NUM(acl) > ACL_NUM(change->old_acl))
+			raft_acl_check_size(change->catalog->oid, change->row, acl_column(change->catalog));
+	}
 	else if (!change->is_new && change->catalog->oid == SharedDependRelationId &&
 			 is_found_by_role(row->deptype) &&
 			 !SearchSysCacheExists1(AUTHOID, ObjectIdGetDatum(row->refobjid)))

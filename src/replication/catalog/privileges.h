@@ -13,7 +13,7 @@
 
 /*
  * Sets change->old_acl and change->role_key, which the functions below need.  "before" shows the
- * catalogs as other nodes have them.
+ * catalogs as other nodes have them.  Raises ERROR 54000 if an ACL has grown too large for them.
  */
 extern void raft_privileges_look_back(RaftChange *change, Snapshot before);
 

@@ -31,6 +31,7 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/writeset.h"
 #include "server/tables/large_object_rows.h"
+#include "server/tables/role_keys.h"
 #include "server/tables/table.h"
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
@@ -133,8 +134,10 @@ send_object(StringInfo out, HeapTuple tuple, bool is_new)
 	send_change(out, is_new ? OBJECT_CREATED :
 				raft_write_counts(AuthIdRelationId).deleted == 0 && LargeObjectExists(object->oid) ?
 				OBJECT_REPLACED : OBJECT_REMOVED, object->oid);
-	if (is_new)
-		raft_large_object_send_roles(out, tuple);
+	if (!is_new)
+		return;
+	raft_acl_check_size(LargeObjectMetadataRelationId, tuple, Anum_pg_largeobject_metadata_lomacl);
+	raft_large_object_send_roles(out, tuple);
 }
 
 /* Appends the contents (is_new) or the deletion of the page in a pg_largeobject row. */

@@ -17,15 +17,22 @@
 #include "server/tables/role_keys.h"
 
 #include "access/htup_details.h"
+#include "access/table.h"
+#include "access/toast_compression.h"
+#include "access/toast_internals.h"
 #include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_shseclabel.h"
 #include "commands/seclabel.h"
 #include "common/hashfn.h"
 #include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 
 /*
@@ -177,4 +184,32 @@ raft_role_keys_remove(void)
 		SetSecurityLabel(&(ObjectAddress) {AuthIdRelationId, RAFT_FORM(pg_authid, row)->oid, 0},
 						 RAFT_ROLE_PROVIDER, NULL);
 	CacheInvalidateCatalog(AuthIdRelationId);
+}
+
+/*
+ * A large ACL fits only because it is compressed, and consecutive OIDs compress best.  So we try with OIDs
+ * that are scattered over a range of a million.  Other nodes can always use pglz.
+ */
+void
+raft_acl_check_size(Oid catalog, HeapTuple row, AttrNumber column)
+{
+	Relation	relation = table_open(catalog, AccessShareLock);
+	Datum		value = raft_catalog_value(catalog, row, column);
+	Acl		   *acl = value == (Datum) 0 || OidIsValid(relation->rd_rel->reltoastrelid) ? NULL :
+		DatumGetAclPCopy(value);
+	Size		rest = acl == NULL ? 0 : row->t_len - VARSIZE_ANY(DatumGetPointer(value));
+
+	table_close(relation, AccessShareLock);
+	if (acl == NULL || rest + VARSIZE(acl) <= MaxHeapTupleSize)
+		return;
+	for (int i = 0; i < ACL_NUM(acl); i++)
+		ACL_DAT(acl)[i].ai_grantee ^= murmurhash32(ACL_DAT(acl)[i].ai_grantee) & 0xFFFFF;
+	value = toast_compress_datum(PointerGetDatum(acl), TOAST_PGLZ_COMPRESSION);
+	if (value == (Datum) 0 || rest + VARSIZE(DatumGetPointer(value)) > MaxHeapTupleSize)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("cannot replicate an access control list with %d items", ACL_NUM(acl)),
+				 errdetail("Roles have other OIDs on other servers, so the list might not fit into a row of %s there.",
+						   get_rel_name(catalog)),
+				 errhint("Grant the privilege to one role, and make the others its members.")));
 }

@@ -31,4 +31,10 @@ extern void raft_role_set_key(Oid role, const char *key);
 /* Removes all labels, so that each role's key is its name again. */
 extern void raft_role_keys_remove(void);
 
+/*
+ * Raises ERROR 54000 if a row of this catalog, which has an ACL or null in "column", might be too large for
+ * a page on a server whose roles have other OIDs.  Catalogs with a TOAST table always pass.
+ */
+extern void raft_acl_check_size(Oid catalog, HeapTuple row, AttrNumber column);
+
 #endif							/* RAFT_TABLES_ROLE_KEYS_H */

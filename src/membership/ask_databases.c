@@ -194,11 +194,16 @@ launch_inspector(Form_pg_database database, RaftDatabaseTask task, const char *a
 	return inspector;
 }
 
-/* Reads what send_string() has written in an inspector. */
+/* Reads what send_string() has written in an inspector.  The database's name has no encoding, and is kept. */
 static char *
 receive_string(StringInfo message, const Inspector *inspector)
 {
-	return pq_getmsgbyte(message) ? raft_text_from_encoding(pq_getmsgrawstring(message), inspector->encoding) : NULL;
+	const char *string = pq_getmsgbyte(message) ? pq_getmsgrawstring(message) : NULL;
+
+	if (string == NULL)
+		return NULL;
+	return strcmp(string, inspector->answer->name) == 0 ? pstrdup(string) :
+		raft_text_from_encoding(string, inspector->encoding);
 }
 
 /* Stores an inspector's answer and returns true, or returns false if the answer has not arrived yet. */

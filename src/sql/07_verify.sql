@@ -23,8 +23,8 @@ CREATE FUNCTION raft.large_object_checksums(OUT object text, OUT definition text
         FROM pg_largeobject_metadata m, LATERAL (SELECT m.oid::bigint / 1000 * 1000 AS first) g,
             LATERAL (SELECT coalesce(max(pageno * (current_setting('block_size')::bigint / 4) +
                                          length(data)), 0) AS size,
-                            sum(hashtextextended(encode(rtrim(data, '\x00'), 'hex'), pageno))
-                                FILTER (WHERE rtrim(data, '\x00') <> '') AS checksum
+                            sum(hashtextextended(encode(rtrim(data, E'\\x00'), 'hex'), pageno))
+                                FILTER (WHERE rtrim(data, E'\\x00') <> '') AS checksum
                      FROM pg_largeobject WHERE loid = m.oid) p
         GROUP BY g.first
     $$;

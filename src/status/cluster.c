@@ -13,7 +13,9 @@
 #include "raft_pg.h"
 
 #include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
+#include "mb/pg_wchar.h"
 #include "membership/ask_databases.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
@@ -21,10 +23,12 @@
 #include "server/group/database_label.h"
 #include "server/group/node_label.h"
 #include "server/net/peer.h"
+#include "server/tables/applied.h"
 #include "status/cluster.h"
 #include "util/catalog_rows.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 #include "utils/varlena.h"
 
@@ -93,6 +97,29 @@ raft_listed_servers(void)
 }
 
 /*
+ * Like raft_members_now(), but a node that is stopped takes the configuration that it has applied, unless the one
+ * in "row" is newer.  Node ids only grow, and raft_recover() leaves the highest one as it is.
+ */
+static int
+last_known_members(const RaftNodeRow *row, RaftGroupMember **members)
+{
+	static const uint8 no_group[RAFT_GROUP_ID_BYTES];
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	bool		is_recovered = memcmp(row->former_group, no_group, sizeof(no_group)) != 0;
+	RaftConfiguration applied;
+	RaftConfig	first;
+	RaftConfig	last;
+
+	if ((group == NULL || raft_group_get_members(group, members) == 0) && raft_configuration_read(&applied) &&
+		raft_config_decode(applied.data, applied.size, &last, NULL) == RAFT_DECODE_OK &&
+		raft_config_decode((const uint8 *) VARDATA(row->bootstrap), VARSIZE(row->bootstrap) - VARHDRSZ, &first,
+						   NULL) == RAFT_DECODE_OK &&
+		last.highest_id >= first.highest_id + is_recovered)
+		return raft_group_decode_members(applied.data, applied.size, members);
+	return raft_members_now(row, members);
+}
+
+/*
  * Fills in cluster->servers with the members of the main group, or else with those of the current database's
  * group, or else from raft_pg.members.  "main_group" may be NULL.  Returns it if the members are its own.
  *
@@ -110,7 +137,7 @@ find_servers(RaftCluster *cluster, RaftGroup *main_group)
 		main_group = NULL;
 	if (n == 0 && raft_node_row_read(&row))
 	{
-		n = raft_members_now(&row, &members);
+		n = last_known_members(&row, &members);
 		self = row.node;
 	}
 	cluster->has_node = n > 0;
@@ -164,12 +191,35 @@ raft_server_is_new(const RaftAnswer *answer)
 	return answer->is_not_ready && answer->error != NULL && strstr(answer->error, "has not created role") != NULL;
 }
 
-/* Gets the report of each server.  "group" is that of the servers' connection strings; NULL = our own. */
+/* Keeps only ASCII of the messages in a report that has come in another encoding. */
+static void
+clean_messages(RaftAnswer *report)
+{
+	for (int i = 0; i < report->n_rows; i++)
+	{
+		const char **row = raft_answer_row(report, i);
+
+		if (row[REPORT_REASON] != NULL)
+			row[REPORT_REASON] = raft_text_from_encoding(row[REPORT_REASON], -1);
+		if (row[REPORT_LINK_ERROR] != NULL)
+			row[REPORT_LINK_ERROR] = raft_text_from_encoding(row[REPORT_LINK_ERROR], -1);
+	}
+}
+
+/*
+ * Gets the report of each server.  "group" is that of the servers' connection strings; NULL = our own.  If its
+ * database has another encoding, we turn off the conversion, which would change or reject names of databases.
+ */
 static void
 ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS];
 	RaftAnswer *own = raft_own_report(whole_server);
+	HeapTuple	row = group == NULL ? NULL : SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(group->database));
+	bool		is_raw = row != NULL && RAFT_FORM(pg_database, row)->encoding != GetDatabaseEncoding();
+	char	   *query = psprintf("SELECT r.* FROM %s" RAFT_SCHEMA ".report(%s) r",
+								 is_raw ? "pg_catalog.set_config('client_encoding', 'SQL_ASCII', false), " : "",
+								 whole_server ? "true" : "false");
 	int			n = 0;
 
 	for (int i = 0; i < cluster->n_servers; i++)
@@ -177,9 +227,7 @@ ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
 		const RaftGroupMember *member = &cluster->servers[i].member;
 
 		if (i != cluster->self)
-			answers[n++] = (RaftAnswer) {member->name, member->conninfo,
-				psprintf("SELECT * FROM " RAFT_SCHEMA ".report(%s)", whole_server ? "true" : "false"),
-			.check = RAFT_REFUSE_OTHER_GROUP,.group = group};
+			answers[n++] = (RaftAnswer) {member->name, member->conninfo, query,.check = RAFT_REFUSE_OTHER_GROUP,.group = group};
 	}
 	raft_ask_members(answers, n, cluster->self >= 0 ? cluster->servers[cluster->self].member.name : raft_node_name,
 					 raft_connect_timeout_ms);
@@ -189,6 +237,8 @@ ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
 		cluster->servers[i].report = i == cluster->self ? *own : answers[n++];
 		if (i != cluster->self)
 			check_report(&cluster->servers[i].report);
+		if (i != cluster->self && is_raw)
+			clean_messages(&cluster->servers[i].report);
 	}
 }
 

@@ -128,5 +128,5 @@ findings(database, node, problem, object, detail) AS (
             ('local role', true, 'This role can log in on the leader only.'),
             ('unlogged rows', true, 'Only the leader has the rows of this table.')
         ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
-SELECT nullif(database, ''), node, problem, object, regexp_replace(detail, '\(hidden \w{8}\)', '(hidden)', 'g')
+SELECT nullif(database, ''), node, problem, object, regexp_replace(detail, E'\\(hidden \\w{8}\\)', '(hidden)', 'g')
     FROM findings

@@ -66,7 +66,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"no member", "error", "tasks/operations.md#join-again",
-		"Start an empty server at that address, or take it out of raft_pg.members. If it has ever been a member, never start it with its old data."
+		"If it has ever been a member, stop that server now, and never start it with its old data. Start an empty server at that address, or take it out of raft_pg.members."
 	},
 	{
 		"failed snapshot", "error", "concepts/snapshots.md#requirements",
@@ -158,11 +158,11 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"pending restart", "warning", "tasks/operations.md#restart-the-servers",
-		"Restart that server, but only while raft_check() has no error."
+		"Restart that server, but only while raft_check() has no error about another server, and no missing preload."
 	},
 	{
 		"missing locale", "warning", "tasks/upgrade.md#upgrade-the-c-library-or-icu",
-		"Install the same locales on that server, and restart it, but only while raft_check() has no error."
+		"Install the same locales on that server, and restart it, but only while raft_check() has no error about another server, and no missing preload."
 	},
 	{
 		"collation", "warning", "tasks/upgrade.md#upgrade-the-c-library-or-icu",
@@ -182,7 +182,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"no room", "warning", "reference/settings.md#raft_pgmax_groups",
-		"Increase that setting on that server, and restart it, but only while raft_check() has no error."
+		"Increase that setting on that server, and restart it, but only while raft_check() has no error about another server, and no missing preload."
 	},
 	{
 		"refused login", "warning", "concepts/databases.md",

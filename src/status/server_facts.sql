@@ -2,12 +2,14 @@
 --
 -- compare_facts.sql compares some kinds between the members, such as "setting".  Others, such as "missing
 -- preload", are findings as they are.
+--
+-- The query is parsed under the caller's standard_conforming_strings, so backslashes belong only in E''.
 
 -- What a client or role has set hides the server's value.  What raft_pg forces on the session
 -- of another member leaves it in reset_val.  This function hides search_path, and a follower
 -- has its own default_transaction_read_only.
 SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN raft.conceal_secret(s.name, s.reset_val)
-           ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), '\s*,\s*')) END
+           ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), E'\\s*,\\s*')) END
     FROM pg_settings s
     WHERE (s.source IN ('default', 'environment variable', 'configuration file', 'command line',
                         'database', 'override')
@@ -73,8 +75,8 @@ SELECT 'authentication', 'pg_hba.conf', ARRAY(
     SELECT CASE WHEN type IS NULL THEN 'an invalid line' ELSE concat_ws(' ',
                type, array_to_string(database, ','), array_to_string(user_name, ','), address,
                netmask, auth_method,
-               (SELECT string_agg(regexp_replace(o, '^(\w*(passw|secret)\w*|\w+\.\w+)=.*',
-                                                 '\1=(hidden)'), ' ') FROM unnest(options) o))
+               (SELECT string_agg(regexp_replace(o, E'^(\\w*(passw|secret)\\w*|\\w+\\.\\w+)=.*',
+                                                 E'\\1=(hidden)'), ' ') FROM unnest(options) o))
            END
         FROM pg_hba_file_rules() WITH ORDINALITY ORDER BY ordinality)::text
 UNION ALL
@@ -102,11 +104,13 @@ UNION ALL
 -- Every server has the databases of initdb.  "postgres" counts if it has files of users' tables.  One that has
 -- the name of a replicated database cannot be adopted, and is the obstacle of an "incomplete database".
 SELECT 'local database', datname, '' FROM pg_database d
-    WHERE NOT raft.is_node(oid) AND raft.database_id(datname) = 0 AND datname <> current_database()
+    WHERE NOT raft.is_node(oid) AND datname <> current_database()
         AND datname NOT IN (SELECT name FROM raft.databases WHERE state <> 'dropped')
+        -- These functions see a newer state than the query, in which the database may have been dropped.
+        AND CASE WHEN raft.database_id(datname) = 0 THEN has_database_privilege(oid, 'CONNECT') IS NOT NULL END
         AND (oid >= 16384 OR NOT datistemplate AND EXISTS (
             SELECT FROM pg_ls_dir('base/' || d.oid, true, false) file
-                WHERE substring(file FROM '^\d+$')::oid >= 16384))
+                WHERE substring(file FROM E'^\\d+$')::oid >= 16384))
 UNION ALL
 SELECT 'setting', 'major version',
        (current_setting('server_version_num')::integer / 10000)::text

@@ -28,7 +28,7 @@ typedef struct RaftNodeState
 	bool		is_running;		/* the node worker has opened the log */
 	const char *state;			/* a word such as "running" or "stopped" */
 	const char *reason;			/* what is wrong; NULL if nothing, or if that is unknown */
-	char		hint[256];		/* what to do about a failed node; "" = nothing is known */
+	char		hint[512];		/* what to do about a failed node; "" = nothing is known */
 
 	/* The remaining fields are zeroed if "group" is NULL. */
 	RaftLeadership leadership;

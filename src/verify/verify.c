@@ -24,21 +24,28 @@
  */
 #include "postgres.h"
 
+#include "access/table.h"
 #include "catalog/pg_authid.h"
 #include "command/propose/commands.h"
 #include "commands/dbcommands.h"
 #include "membership/ask_databases.h"
 #include "membership/members.h"
 #include "membership/remote.h"
+#include "provisioning/provisioning.h"
 #include "replication/apply/pause.h"
 #include "replication/snapshot/deferred_unlink.h"
+#include "server/group/database_label.h"
 #include "server/group/node_label.h"
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
+#include "server/tables/table.h"
 #include "storage/latch.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/tuplestore.h"
 #include "verify/verify.h"
 
@@ -253,6 +260,26 @@ verify_database(RaftAnswer *rows, const char *arguments)
 	raft_ask_self(rows);
 }
 
+/* Adds an error for each database of the group that is not among "compared", a list of OIDs. */
+static void
+add_missing_databases(RaftAnswer *rows, const List *compared)
+{
+	Relation	table = raft_table_open(&raft_databases_table, AccessShareLock);
+
+	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(table), GetActiveSnapshot()))
+	{
+		Datum		values[RAFT_TABLE_MAX_COLUMNS];
+		bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+		heap_deform_tuple(tuple, RelationGetDescr(table), values, nulls);
+		if (raft_database_state(TextDatumGetCString(values[RAFT_DATABASES_STATE])) == RAFT_DATABASE_READY &&
+			!list_member_oid(compared, raft_database_with_id(DatumGetInt64(values[RAFT_DATABASES_ID]))))
+			RAFT_ANSWER_ADD(rows, TextDatumGetCString(values[RAFT_DATABASES_NAME]), NULL, NULL, NULL, NULL, NULL,
+							NULL, NULL, "this server does not have the database yet; compare it on another one");
+	}
+	table_close(table, AccessShareLock);
+}
+
 /* We compare one database at a time, since that reads all its tables on all servers. */
 RaftAnswer *
 raft_verify(long timeout_ms, bool checks_indexes)
@@ -260,6 +287,7 @@ raft_verify(long timeout_ms, bool checks_indexes)
 	char	   *arguments = psprintf("'%ld ms', %s", timeout_ms, checks_indexes ? "true" : "false");
 	RaftAnswer *rows = palloc0(sizeof(RaftAnswer));
 	RaftAnswer	own = {0};
+	List	   *compared = NIL;
 
 	verify_database(&own, arguments);
 	raft_answer_append(rows, &own);
@@ -269,6 +297,7 @@ raft_verify(long timeout_ms, bool checks_indexes)
 
 		if (!raft_database_is_replicated(database))
 			continue;
+		compared = lappend_oid(compared, database);
 		if (raft_may_see_database(database, ROLE_PG_STAT_SCAN_TABLES))
 			other = raft_ask_databases(list_make1_oid(database), verify_database, arguments, 1, 0);
 		else
@@ -278,5 +307,6 @@ raft_verify(long timeout_ms, bool checks_indexes)
 		else
 			raft_answer_append(rows, other);
 	}
+	add_missing_databases(rows, compared);
 	return rows;
 }

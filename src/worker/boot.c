@@ -20,6 +20,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "server/group/node_label.h"
+#include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/net/environment.h"
 #include "server/tables/applied.h"
@@ -383,6 +384,7 @@ warn_of_fsync(const char *name)
 	if (!enableFsync)
 		ereport(WARNING,
 				(errmsg("Raft node \"%s\" is running with fsync off", name),
+				 raft_errevent("fsync"),
 				 errdetail("An operating system crash can lose entries that this node has acknowledged, and with them committed commands.")));
 }
 

@@ -127,6 +127,8 @@ my $secrets =
   q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"') FROM raft.facts() HAVING count(*) > 0};
 is(RaftManual::as_member($cluster, $odd, $secrets), 0, 'role raft learns no secret');
 is(ask($odd, $secrets), 0, 'a monitoring role learns no secret from raft_check()');
+is(ask($odd, $secrets, options => '-c standard_conforming_strings=off'),
+	0, 'nor does it with another syntax of strings') if $cluster->node($odd)->pg_version->major < 19;
 edit($_, 'pg_hba.conf') foreach $cluster->names;
 
 edit($odd, 'pg_ident.conf', 'staff ann app');

@@ -145,6 +145,8 @@ becomes_in(
 	q{SELECT string_agg(concat_ws(' ', problem, node, left(remedy, 4)), ', ') FROM raft_check()},
 	"copying $follower Wait",
 	'during a healthy copy, raft_check() only says to wait');
+is(run($follower, q{SELECT count(error) FROM raft_verify('2s') WHERE database = 'app'}, 'postgres'),
+	1, 'raft_verify() says so if its server does not have a database yet');
 $_->close foreach @lockers;
 becomes_in(['postgres'], \@all, 'SELECT count(*) FROM raft_check()', 0, 'after the copy there is no finding');
 
@@ -174,5 +176,28 @@ like(processes_for('SELECT raft_check()'), qr/ 0$/, 'a change of rows does not m
 $cluster->define('CREATE UNLOGGED TABLE cache AS SELECT 1');
 is(run($leader, q{SELECT database, object FROM raft_check() WHERE problem = 'unlogged rows'}, 'postgres'),
 	'app|public.cache', 'raft_check() looks again at a database whose schema has changed');
+
+# --- encodings ---
+
+# The names are in UTF-8, and LATIN1 lacks the second one's letter.
+my ($latin, $cyrillic) = ("caf\xc3\xa9", "\xd0\xb4");
+
+run($leader, qq{CREATE DATABASE "$_" ENCODING LATIN1 LOCALE 'C' TEMPLATE template0}, 'postgres')
+  foreach $latin, $cyrillic;
+run($leader, 'CREATE UNLOGGED TABLE recent AS SELECT 1', $latin);
+becomes_in([$latin], [$leader], $states, 'running, running, running',
+	'raft_cluster does not depend on the encoding of the database');
+is( run($leader, q{SELECT count(*) FROM raft_check() JOIN pg_database ON datname = database
+		WHERE object = 'public.recent'}, 'postgres'),
+	1,
+	'raft_check() has the findings of a database with another encoding');
+
+# --- a node that is stopped ---
+
+run($leader, "SELECT raft_remove_node('$other')", 'postgres');
+run($follower, 'SELECT raft_barrier()', 'postgres');
+run($follower, 'SELECT raft_stop()',    'postgres');
+is(run($follower, "SELECT count(*) FROM raft_cluster WHERE node = '$other'", 'postgres'),
+	0, 'a stopped node shows the members that it has last heard of, not those with which it began');
 
 done_testing();

@@ -168,7 +168,7 @@ my @plants = (
 		shows   => "c no member; $alone",
 		never   => $revives,
 		remedy  =>
-		  'Start an empty server at that address, or take it out of raft_pg.members. If it has ever been a member, never start it with its old data.',
+		  'If it has ever been a member, stop that server now, and never start it with its old data. Start an empty server at that address, or take it out of raft_pg.members.',
 		follow => sub { list(qw(a b)) },
 		clean  => sub { list(@all); start_empty('c') } },
 	{   problem => 'no member',

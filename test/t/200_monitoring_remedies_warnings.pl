@@ -211,13 +211,13 @@ my @plants = (
 	{   problem => 'pending restart',
 		plant   => sub { set_everywhere(max_files_per_process => q{'900'}) },
 		shows   => each_server('%s pending restart max_files_per_process'),
-		remedy  => 'Restart that server, but only while raft_check() has no error.',
+		remedy  => 'Restart that server, but only while raft_check() has no error about another server, and no missing preload.',
 		follow  => sub { restart(@all) } },
 	{   problem => 'no room',
 		plant   => sub { $cluster->configure(['b'], max_groups => 2); restart('b') },
 		shows   => 'b setting raft_pg.max_groups; b no room raft_pg.max_groups',
 		remedy  =>
-		  'Increase that setting on that server, and restart it, but only while raft_check() has no error.',
+		  'Increase that setting on that server, and restart it, but only while raft_check() has no error about another server, and no missing preload.',
 		follow =>
 		  sub { $cluster->configure([ $_[0]{node} ], max_groups => 33); restart($_[0]{node}) } },
 	{   problem => 'authentication',
@@ -339,7 +339,7 @@ my @plants = (
 		},
 		shows  => 'b missing locale rare.utf8',
 		remedy =>
-		  'Install the same locales on that server, and restart it, but only while raft_check() has no error.',
+		  'Install the same locales on that server, and restart it, but only while raft_check() has no error about another server, and no missing preload.',
 		follow => sub { install_locale(rare => $_[0]{node}); restart($_[0]{node}) } },
 	{   problem => 'collation',
 		skip    => $no_locale,

@@ -97,7 +97,7 @@ extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *b
  * Returns the group's state, with RESTARTING reported as STARTING.  Also copies the stored error
  * and its hint, unless those arguments are NULL.
  */
-extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[256]);
+extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[512]);
 
 /* Returns true if this is the current database's group, and it is STARTING or RUNNING. */
 extern bool raft_group_is_running(RaftGroup *group);

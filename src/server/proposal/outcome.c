@@ -162,7 +162,7 @@ static void
 check_not_starting(RaftGroup *group)
 {
 	char		error[512];
-	char		hint[256];
+	char		hint[512];
 
 	if (raft_group_get_state(group, error, hint) == RAFT_GROUP_STARTING && error[0] != '\0')
 		ereport(ERROR,

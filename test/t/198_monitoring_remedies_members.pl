@@ -73,7 +73,7 @@ sub restore
 	return $node->start;
 }
 
-# Stops c, and starts a server with its name and address that founds a group of its own.
+# Stops c, starts a server with its name and address, and waits until that has founded a group of its own.
 sub start_stranger
 {
 	my $node = $cluster->node('x');
@@ -85,7 +85,8 @@ sub start_stranger
 	$node->append_conf('postgresql.conf',
 		"port = $node->{_port}\nunix_socket_directories = '$node->{_host}'");
 	$cluster->configure(['x'], node => 'c', members => $cluster->list('c'));
-	return $node->start;
+	$node->start;
+	return $node->poll_query_until(postgres => 'SELECT raft_is_leader()');
 }
 
 # Starts c at this address, and corrects raft_pg.members.

@@ -66,12 +66,16 @@ raft_add_state_finding(List *findings, const RaftCluster *cluster, const RaftClu
 							reason != NULL ? reason : psprintf("Its state is \"%s\".", raft_cluster_states[node->state]));
 }
 
-/* Adds a finding if a database has no leader.  If a majority of its voters runs, it only needs an election. */
+/*
+ * Adds a finding if a database has no leader.  It only needs an election if a majority of its voters runs, or if
+ * the group is new, so that the logs end with the founders' entry of term 1.
+ */
 static List *
 check_leader(List *findings, const RaftCluster *cluster, const RaftClusterDatabase *database)
 {
 	int			n_voters = 0;
 	int			n_running = 0;
+	uint64		last_term = 0;
 	bool		is_forming = true;
 
 	for (int i = 0; i < cluster->n_servers; i++)
@@ -81,12 +85,14 @@ check_leader(List *findings, const RaftCluster *cluster, const RaftClusterDataba
 
 		n_voters += votes;
 		n_running += votes && (raft_cluster_node_runs(node) || node->state == STATE_STARTING);
-		is_forming &= node->state == STATE_WAITING || node->state == STATE_STARTING;
+		is_forming &= node->state >= STATE_STARTING && node->state <= STATE_COPYING;
+		if (node->column[REPORT_LAST_TERM] != NULL)
+			last_term = Max(last_term, strtou64(node->column[REPORT_LAST_TERM], NULL, 10));
 	}
 	if (database->leader >= 0 || is_forming)
 		return findings;
-	return raft_add_finding(findings, n_running > n_voters / 2 ? "election" : "no leader", database->name, NULL, NULL,
-							"No member that answers leads a majority.");
+	return raft_add_finding(findings, n_running > n_voters / 2 || last_term == 1 ? "election" : "no leader",
+							database->name, NULL, NULL, "No member that answers leads a majority.");
 }
 
 /* Adds a finding for each stream that a node lacks.  That nobody has one to a member that is down goes without saying. */

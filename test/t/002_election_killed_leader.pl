@@ -7,7 +7,8 @@ use RaftDatabases;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $cluster   = RaftDatabases->new;
+# With debug1, each database logs the end of its own streams.
+my $cluster   = RaftDatabases->new(settings => { log_min_messages => 'debug1' });
 my $leader    = $cluster->start;
 my @followers = $cluster->others($leader);
 

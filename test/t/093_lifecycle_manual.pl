@@ -172,7 +172,7 @@ ok($cluster->wait_for('d', q{SELECT state = 'failed' FROM raft_state()}, dbname 
 	"a moved directory does not start its node in $_")
   foreach qw(postgres second);
 like((perform('Wait for all members', 'any node' => 'a'))[0],
-	qr/^second\|d\|/m, 'the wait for all members covers other databases');
+	qr/\Apostgres\|d\|error\|failed\|.*\Z/, 'the wait for all members shows a server that has failed, once');
 perform('Move a data directory', 'that node' => 'd');
 ok(voters(qw(a b c d)),
 	'a moved server is a member in both databases once its identity is confirmed');

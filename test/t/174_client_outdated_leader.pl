@@ -152,8 +152,13 @@ like(
 
 my %slow          = map { $_ => begin_login($leader, 'ann', 'shop', $_) } qw(old new);
 my $slow_at_relay = begin_login($other, qw(ann shop new));
-$inject{$_}->clear('committing') foreach @survivors;
+
+# A leader that lags rightly hands over to a follower that has caught up, so the leader must do that first.
+$inject{$leader}->clear('committing');
 is(final_login($leader, 'steady', 'shop'), 'ok', 'a leader that has caught up admits clients');
+$cluster->wait_for($leader, q{SELECT state = 'running' FROM raft_state()});
+$inject{$other}->clear('committing');
+$cluster->wait_for($other, q{SELECT to_regrole('fresh') IS NOT NULL});
 isnt($slow{old}->(), 'ok', 'an old password fails although its login began before the catching up');
 isnt($slow{new}->(), '28P01', 'a login that began before the catching up denies no new password');
 isnt($slow_at_relay->(), '28P01', 'a relay that catches up during a login denies no new password');

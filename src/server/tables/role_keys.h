@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "access/attnum.h"
+#include "access/htup.h"
 #include "utils/snapshot.h"
 
 /* The provider of the security labels that hold keys. */

@@ -145,7 +145,17 @@ ok($load->wait_progress(5), 'the application continues');
 is($cluster->client('a', user => 'app')->{parameters}{default_transaction_read_only},
 	'off', 'a new client finds a writable server during an adoption');
 run('a', 'CREATE TABLE meanwhile (n int PRIMARY KEY)');
-ok(commits($ddl) && commits($holder) && !$index->answer->{error}, 'earlier DDL succeeds');
+my $reader       = session('BEGIN ISOLATION LEVEL REPEATABLE READ');
+my $later_holder = session('BEGIN; LOCK meanwhile IN ROW EXCLUSIVE MODE');
+my $later_index  = $cluster->client('a');
+$later_index->send_query('CREATE INDEX CONCURRENTLY ON meanwhile (n)');
+$cluster->wait_for('a', q{SELECT count(*) = 2 FROM pg_stat_progress_create_index WHERE lockers_total > 0});
+ok(commits($ddl) && commits($holder), 'earlier transactions commit');
+$cluster->wait_for('a', q{SELECT count(*) FROM pg_stat_progress_create_index WHERE phase ~ 'old snapshots'});
+ok(adopter_waits('DDL that began before'), 'the adopter waits for all transactions of CREATE INDEX CONCURRENTLY');
+ok(commits($reader) && !$index->answer->{error}, 'earlier DDL succeeds');
+ok(adopter_waits('creating capture triggers') && commits($later_holder) && !$later_index->answer->{error},
+	'a later CREATE INDEX CONCURRENTLY does not deadlock with the adopter');
 
 ok(adopter_waits('writers'), 'the adopter waits for earlier writers');
 is(run('a', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'early'::regclass}),

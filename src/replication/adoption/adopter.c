@@ -78,7 +78,8 @@ await_lockers(RaftAdoptionLock which, const char *activity)
 /*
  * Creates on these tables the capture triggers, which add changed rows to a transaction's write
  * set.  Each table gets a transaction of its own, so that we hold no table's lock while waiting for
- * another's, and cannot overflow the lock table.
+ * another's, and cannot overflow the lock table.  We wait for the lock before we take an MVCC snapshot,
+ * because its owner may be a CREATE INDEX CONCURRENTLY, which would wait for that snapshot.
  */
 static void
 add_triggers(List *tables)
@@ -86,6 +87,7 @@ add_triggers(List *tables)
 	foreach_oid(table, tables)
 	{
 		begin("creating capture triggers");
+		LockRelationOid(table, ShareUpdateExclusiveLock);
 		PushActiveSnapshot(GetTransactionSnapshot());
 		raft_replicated_begin_concurrently(table);
 		PopActiveSnapshot();

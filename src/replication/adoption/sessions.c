@@ -7,7 +7,7 @@
  * would contain only some of its changes, and only those would be replayed after a crash.  A
  * transaction that "stays local", that is, commits without an entry, holds a heavyweight lock in a
  * mode that conflicts with no other session.  The adopter waits for the owners of that lock with
- * WaitForLockers(), without ever requesting the lock.
+ * WaitForLockers(), without ever queuing for the lock.
  *
  *-------------------------------------------------------------------------
  */
@@ -76,10 +76,21 @@ hold(RaftAdoptionLock which, bool for_session)
 	AcceptInvalidationMessages();
 }
 
+/*
+ * WaitForLockers() waits only for the current transaction of each owner, but CREATE INDEX CONCURRENTLY keeps the
+ * lock through several.  So we repeat that until the lock is free.  We never queue for it, which would block DDL.
+ */
 void
 raft_adoption_await(RaftAdoptionLock which)
 {
-	WaitForLockers(tag_of(which), WAITER_MODE, false);
+	LOCKTAG		tag = tag_of(which);
+
+	while (LockAcquire(&tag, WAITER_MODE, false, true) == LOCKACQUIRE_NOT_AVAIL)
+	{
+		WaitForLockers(tag, WAITER_MODE, false);
+		CHECK_FOR_INTERRUPTS();
+	}
+	(void) LockRelease(&tag, WAITER_MODE, false);
 }
 
 bool

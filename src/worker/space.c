@@ -145,13 +145,14 @@ raft_node_batch_room(RaftNode *node)
 
 /*
  * Returns the time at which a wait for room in the members' logs that began at "since" times out;
- * PG_UINT64_MAX if it never does.  The timeout is raft_pg.wait_timeout, but at most
- * STUCK_PATIENCE_MS while a member is stuck.
+ * PG_UINT64_MAX if it never does.  The timeout is nine tenths of raft_pg.wait_timeout, but at most
+ * STUCK_PATIENCE_MS while a member is stuck.  If the session gave up just when we take its proposal from the
+ * queue in order to refuse it, it would have to report an unknown outcome.
  */
 static RaftTime
 end_of_patience(const RaftNode *node, RaftTime since)
 {
-	uint64		ms = raft_wait_timeout_ms > 0 ? (uint64) raft_wait_timeout_ms : PG_UINT64_MAX;
+	uint64		ms = raft_wait_timeout_ms > 0 ? (uint64) raft_wait_timeout_ms * 9 / 10 : PG_UINT64_MAX;
 
 	for (uint32 i = 0; i < node->published.n_peers; i++)
 	{

@@ -44,6 +44,17 @@ PG_CFLAGS = -std=gnu11 -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-pa
 SHLIB_LINK_INTERNAL = $(libpq)
 SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 
+# The HTTP server (src/http) needs libmicrohttpd.  Without that, or with WITHOUT_HTTP=1, it is left out.
+ifndef WITHOUT_HTTP
+has_microhttpd := $(shell $(shell $(PG_CONFIG) --cc 2>/dev/null) $(CPPFLAGS) -include microhttpd.h -E -x c /dev/null >/dev/null 2>&1 && echo yes)
+endif
+ifeq ($(has_microhttpd),yes)
+PG_CPPFLAGS += -DUSE_MICROHTTPD
+SHLIB_LINK += -lmicrohttpd
+else
+OBJS := $(filter-out src/http/%,$(OBJS)) src/http/setting.o
+endif
+
 # Returns the options if the compiler and the linker can make a library with them, and else nothing.
 if_supported = $(shell file=$$(mktemp) && echo 'int probe(void) { return 0; }' | \
 	$(CC) -Werror $(1) -shared -fPIC -x c -o "$$file" - >/dev/null 2>&1 && echo $(1); rm -f "$$file")
@@ -80,7 +91,7 @@ REGRESS_PREP = server-preloads
 # The sessions of these tests outlast the leaderships of their groups.
 installcheck: export PGOPTIONS += -c raft_pg.keep_session=on
 
-EXTRA_CLEAN = build $(queries)
+EXTRA_CLEAN = build $(literals) src/http/*.o
 
 include $(PGXS)
 
@@ -88,12 +99,16 @@ include $(PGXS)
 $(DATA_built): $(sort $(wildcard $(srcdir)/src/sql/*.sql))
 	cat $^ >$@
 
-# The long queries of raft_check() are files of their own, and become string literals of the library.
-queries = src/status/server_facts.inc src/status/compare_facts.inc
+# The long queries of raft_check() and the status page are files of their own, and become string literals
+# of the library.
+queries = $(addprefix src/status/,server_facts.sql.inc compare_facts.sql.inc)
+page = $(addprefix src/http/page/,index.html.inc status.css.inc status.js.inc)
+literals = $(queries) $(page)
 src/status/facts.o: $(queries)
-$(queries): %.inc: %.sql
+src/http/requests.o: $(page)
+$(literals): %.inc: %
 	@mkdir -p $(@D)
-	sed -e 's/[\\"]/\\&/g' -e 's/.*/"&\\n"/' $< >$@
+	sed -e 's/[\\"?]/\\&/g' -e 's/.*/"&\\n"/' $< >$@
 
 # Debian's PGXS does not track header dependencies.
 $(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/src/*/*/*.h $(srcdir)/test/unit/host/*.h)

@@ -16,6 +16,7 @@
 #include "feed/feed.h"
 #include "feed/subscriptions.h"
 #include "hooks.h"
+#include "http/http.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
 #include "replication/apply/parallel.h"
@@ -175,12 +176,16 @@ _PG_init(void)
 		return;
 	}
 
-	raft_settings_define();
+	raft_http_define_setting();
+	raft_settings_define();		/* reserves our prefix, so it must come last */
 	raft_hooks_install(shmem_request, shmem_startup);
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)
+	{
 		raft_launcher_register(watch_groups);
+		raft_http_register();
+	}
 	raft_login_add_connections();
 	check_process_limit();
 	raft_feed_add_senders();

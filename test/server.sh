@@ -91,6 +91,7 @@ missing_packages()
     command -v make >/dev/null || echo 'make: GNU make'
     command -v gcc >/dev/null || echo 'gcc: the compiler gcc'
     [ -e /usr/include/stdio.h ] || echo "libc6-dev: the C library's headers"
+    [ -e /usr/include/microhttpd.h ] || echo "libmicrohttpd-dev: libmicrohttpd's headers"
     if find_server; then
         has_header openssl/ssl.h USE_OPENSSL || echo "libssl-dev: OpenSSL's headers"
         has_header unicode/ucol.h USE_ICU || echo "libicu-dev: ICU's headers"

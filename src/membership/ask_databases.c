@@ -39,14 +39,14 @@ typedef struct Request
 } Request;
 
 /* What the session knows about one inspector. */
-typedef struct Inspector
+struct RaftInspector
 {
 	RaftAnswer *answer;
 	int			encoding;		/* of its database */
 	dsm_segment *segment;
 	shm_mq_handle *queue;
 	BackgroundWorkerHandle *worker;
-} Inspector;
+};
 
 List *
 raft_other_node_databases(void)
@@ -168,11 +168,10 @@ terminate_inspector(dsm_segment *segment, Datum worker)
 	pfree(DatumGetPointer(worker));
 }
 
-/* Starts an inspector that is to fill in *answer.  Returns NULL if no background worker slot is free. */
-static Inspector *
-launch_inspector(Form_pg_database database, RaftDatabaseTask task, const char *argument, RaftAnswer *answer)
+RaftInspector *
+raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task, const char *argument, RaftAnswer *answer)
 {
-	Inspector  *inspector = palloc(sizeof(Inspector));
+	RaftInspector *inspector = palloc(sizeof(RaftInspector));
 	dsm_segment *segment = dsm_create(sizeof(Request), 0);
 	Request    *request = dsm_segment_address(segment);
 	shm_mq	   *queue = shm_mq_create(&request->queue, sizeof(request->queue));
@@ -181,8 +180,8 @@ launch_inspector(Form_pg_database database, RaftDatabaseTask task, const char *a
 	request->task = task;
 	strlcpy(request->argument, argument, sizeof(request->argument));
 	shm_mq_set_receiver(queue, MyProc);
-	worker = raft_worker_launch("raft_pg inspector", "raft_inspector_main", NameStr(database->datname),
-								database->oid, true, &(dsm_handle) {dsm_segment_handle(segment)},
+	worker = raft_worker_launch("raft_pg inspector", "raft_inspector_main", answer->name,
+								database, true, &(dsm_handle) {dsm_segment_handle(segment)},
 								sizeof(dsm_handle));
 	if (worker == NULL)
 	{
@@ -190,13 +189,13 @@ launch_inspector(Form_pg_database database, RaftDatabaseTask task, const char *a
 		return NULL;
 	}
 	on_dsm_detach(segment, terminate_inspector, PointerGetDatum(worker));
-	*inspector = (Inspector) {answer, database->encoding, segment, shm_mq_attach(queue, segment, worker), worker};
+	*inspector = (RaftInspector) {answer, encoding, segment, shm_mq_attach(queue, segment, worker), worker};
 	return inspector;
 }
 
 /* Reads what send_string() has written in an inspector.  The database's name has no encoding, and is kept. */
 static char *
-receive_string(StringInfo message, const Inspector *inspector)
+receive_string(StringInfo message, const RaftInspector *inspector)
 {
 	const char *string = pq_getmsgbyte(message) ? pq_getmsgrawstring(message) : NULL;
 
@@ -208,7 +207,7 @@ receive_string(StringInfo message, const Inspector *inspector)
 
 /* Stores an inspector's answer and returns true, or returns false if the answer has not arrived yet. */
 static bool
-receive_answer(Inspector *inspector)
+receive_answer(RaftInspector *inspector)
 {
 	RaftAnswer *answer = inspector->answer;
 	StringInfoData message = {0};
@@ -238,27 +237,33 @@ receive_answer(Inspector *inspector)
 	return true;
 }
 
+bool
+raft_inspector_finish(RaftInspector *inspector, RaftTime deadline)
+{
+	bool		is_late = raft_remaining_ms(deadline) == 0;
+
+	if (!receive_answer(inspector))
+	{
+		if (!is_late)
+			return false;
+		inspector->answer->error = "it has not answered in time, perhaps because of a lock";
+	}
+	dsm_detach(inspector->segment);
+	return true;
+}
+
 /* Waits until at least one of the running inspectors has answered or timed out, and returns the others. */
 static List *
 await_inspectors(List *running, RaftTime deadline)
 {
 	for (int n = list_length(running);;)
 	{
-		bool		is_late = raft_remaining_ms(deadline) == 0;
 		ListCell   *cell;
 
 		foreach(cell, running)
 		{
-			Inspector  *inspector = lfirst(cell);
-
-			if (!receive_answer(inspector))
-			{
-				if (!is_late)
-					continue;
-				inspector->answer->error = "it has not answered in time, perhaps because of a lock";
-			}
-			dsm_detach(inspector->segment);
-			running = foreach_delete_current(running, cell);
+			if (raft_inspector_finish(lfirst(cell), deadline))
+				running = foreach_delete_current(running, cell);
 		}
 		if (list_length(running) < n)
 			return running;
@@ -292,7 +297,7 @@ raft_ask_databases(const List *databases, RaftDatabaseTask task, const char *arg
 	for (int i = 0; i < list_length(databases); i++)
 	{
 		HeapTuple	row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(list_nth_oid(databases, i)));
-		Inspector  *inspector = NULL;
+		RaftInspector *inspector = NULL;
 
 		if (row == NULL)
 			continue;			/* it has just been dropped, and has no rows */
@@ -300,7 +305,8 @@ raft_ask_databases(const List *databases, RaftDatabaseTask task, const char *arg
 		if ((answers[i].error = find_obstacle(list_nth_oid(databases, i))) != NULL)
 			continue;
 		while ((list_length(running) >= max_workers ||
-				(inspector = launch_inspector(RAFT_FORM(pg_database, row), task, argument, &answers[i])) == NULL) &&
+				(inspector = raft_inspector_launch(list_nth_oid(databases, i), RAFT_FORM(pg_database, row)->encoding,
+												   task, argument, &answers[i])) == NULL) &&
 			   running != NIL)
 			running = await_inspectors(running, deadline);
 		if (inspector != NULL)

@@ -26,6 +26,18 @@ extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask ta
 									  int max_workers, RaftTime deadline);
 
 /*
+ * These do the same for one database, for a process that must not wait.  It needs no transaction.
+ *
+ * raft_inspector_launch() starts the worker, or returns NULL if no slot is free.  answer->name must be set.
+ * "encoding" is that of the answer; see raft_text_from_encoding().  Whenever our latch has been set, call
+ * raft_inspector_finish(), until that returns true because *answer is filled in or the deadline has passed.
+ */
+typedef struct RaftInspector RaftInspector;
+extern RaftInspector *raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task,
+											const char *argument, RaftAnswer *answer);
+extern bool raft_inspector_finish(RaftInspector *inspector, RaftTime deadline);
+
+/*
  * Returns the OIDs of this server's other databases that have a node, even a stopped one, if the current
  * database is the main one; else NIL.  Those that are being created or dropped do not count.
  */

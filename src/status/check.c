@@ -17,12 +17,6 @@
 #include "status/findings.h"
 #include "utils/lsyscache.h"
 
-/* The columns of raft_check(). */
-enum
-{
-	CHECK_DATABASE, CHECK_NODE, CHECK_SEVERITY, CHECK_PROBLEM, CHECK_OBJECT, CHECK_DETAIL
-};
-
 #define NEEDS_PRIVILEGES	"The caller needs pg_monitor, and CONNECT there."
 
 /* Compares two strings, either of which may be NULL, which sorts first. */

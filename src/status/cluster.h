@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * cluster.h
- *	  Private declarations of this folder: the members' reports, and what we conclude from them.
+ *	  The members' reports, and what we conclude from them.
  *
  *-------------------------------------------------------------------------
  */
@@ -118,5 +118,15 @@ extern double raft_report_seconds(const char *interval);
 
 /* Returns the database with a server's worst state and, among those, with its largest lag. */
 extern const RaftClusterDatabase *raft_cluster_worst(const RaftCluster *cluster, int server);
+
+/* The columns of raft_cluster. */
+enum
+{
+	SERVER_NODE, SERVER_KIND, SERVER_ROLE, SERVER_STATE, SERVER_DATABASE, SERVER_REPLAY_LAG, SERVER_TAKEOVER_TIME,
+	SERVER_COPIED, SERVER_TIME_LEFT, SERVER_HOST, SERVER_PENDING_RESTART, SERVER_REASON
+};
+
+/* Returns the rows of raft_cluster, in the order of cluster->servers. */
+extern RaftAnswer *raft_cluster_server_rows(const RaftCluster *cluster);
 
 #endif							/* RAFT_STATUS_CLUSTER_H */

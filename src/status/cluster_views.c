@@ -105,9 +105,8 @@ explain_server(const RaftCluster *cluster, int server, const RaftClusterDatabase
 }
 
 RaftAnswer *
-raft_cluster_servers(void)
+raft_cluster_server_rows(const RaftCluster *cluster)
 {
-	RaftCluster *cluster = raft_cluster_collect();
 	RaftAnswer *rows = palloc0(sizeof(RaftAnswer));
 
 	for (int i = 0; i < cluster->n_servers; i++)
@@ -126,4 +125,10 @@ raft_cluster_servers(void)
 						raft_conninfo_host(server->member.conninfo), SERVER_COLUMN(server, REPORT_PENDING_RESTART), reason);
 	}
 	return rows;
+}
+
+RaftAnswer *
+raft_cluster_servers(void)
+{
+	return raft_cluster_server_rows(raft_cluster_collect());
 }

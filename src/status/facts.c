@@ -32,11 +32,11 @@
 #include "utils/tuplestore.h"
 
 static const char server_facts_query[] =
-#include "src/status/server_facts.inc"
+#include "src/status/server_facts.sql.inc"
 		   ;
 
 static const char compare_facts_query[] =
-#include "src/status/compare_facts.inc"
+#include "src/status/compare_facts.sql.inc"
 		   ;
 
 /*

@@ -114,6 +114,12 @@ extern void raft_inspection_xact_event(XactEvent event);
 
 /* --- check.c --- */
 
+/* The columns of raft_check(). */
+enum
+{
+	CHECK_DATABASE, CHECK_NODE, CHECK_SEVERITY, CHECK_PROBLEM, CHECK_OBJECT, CHECK_DETAIL, CHECK_REMEDY, CHECK_PAGE
+};
+
 /* Asks all members for their reports and facts, and returns the rows of raft_check(). */
 extern RaftAnswer *raft_check(void);
 

@@ -31,15 +31,12 @@
 #include "access/xlog_internal.h"
 #include "catalog/pg_tablespace_d.h"
 #include "common/relpath.h"
-#include "libpq/pqcomm.h"
 #include "miscadmin.h"
-#include "postmaster/postmaster.h"
 #include "server/group/priority.h"
 #include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "util/pg_private.h"
-#include "utils/varlena.h"
 #include "worker/node.h"
 #include "worker/probe.h"
 
@@ -109,20 +106,10 @@ add_probe(RaftAvailability *state, RaftProbeKind kind, const char *path)
 static void
 add_first_probes(RaftAvailability *state)
 {
-	char		path[MAXPGPATH];
-	List	   *directories = NIL;
-	List	   *hosts = NIL;
-	RaftProbe  *postmaster;
+	RaftProbe  *postmaster = add_probe(state, RAFT_PROBE_POSTMASTER, NULL);
 	RaftSharedProbe *shared = raft_shared->probes;
 
-	(void) SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories);
-	(void) SplitGUCList(pstrdup(ListenAddresses), ',', &hosts);
-	if (directories != NIL)
-		UNIXSOCK_PATH(path, PostPortNumber, (char *) linitial(directories));
-	postmaster = add_probe(state, RAFT_PROBE_POSTMASTER, directories != NIL ? path : NULL);
-	if (hosts != NIL)
-		postmaster->host = strcmp(linitial(hosts), "*") == 0 ? "localhost" : linitial(hosts);
-
+	raft_probe_find_postmaster(postmaster);
 	postmaster->shared = &shared[RAFT_TEST_POSTMASTER];
 	add_probe(state, RAFT_PROBE_DIRECTORY, ".")->shared = &shared[RAFT_TEST_DATA_DIRECTORY];
 	add_probe(state, RAFT_PROBE_DIRECTORY, XLOGDIR)->shared = &shared[RAFT_TEST_WAL_DIRECTORY];

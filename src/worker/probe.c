@@ -33,6 +33,7 @@
 #include "storage/fd.h"
 #include "util/disk_reserve.h"
 #include "util/thread.h"
+#include "utils/varlena.h"
 
 /*
  * A disk with less free space than this counts as full, because RelationAddBlocks() extends a table
@@ -199,6 +200,24 @@ run_probe(void *arg)
 	}
 	probe->running = false;
 	return NULL;
+}
+
+void
+raft_probe_find_postmaster(RaftProbe *probe)
+{
+	char		path[MAXPGPATH];
+	List	   *directories = NIL;
+	List	   *hosts = NIL;
+
+	(void) SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories);
+	(void) SplitGUCList(pstrdup(ListenAddresses), ',', &hosts);
+	if (directories != NIL)
+	{
+		UNIXSOCK_PATH(path, PostPortNumber, (char *) linitial(directories));
+		probe->path = pstrdup(path);
+	}
+	if (hosts != NIL)
+		probe->host = strcmp(linitial(hosts), "*") == 0 ? "localhost" : linitial(hosts);
 }
 
 int

@@ -55,6 +55,9 @@ typedef struct RaftProbe
 	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = it is over */
 } RaftProbe;
 
+/* Sets the path and the host of a RAFT_PROBE_POSTMASTER from the settings, in the current memory context. */
+extern void raft_probe_find_postmaster(RaftProbe *probe);
+
 /*
  * Starts a thread that performs the probe's test once; the probe must not be running.  Returns 0,
  * or an errno if no thread could be started.

@@ -99,6 +99,22 @@ publish_links(RaftNode *node)
 	node->links_published = node->now;
 }
 
+/*
+ * Notes whether this node has applied all that its leader has committed.  If it had until now, as in an idle
+ * group, then a new entry has only just been committed.
+ */
+static void
+note_caught_up(RaftNode *node, const RaftStatus *status)
+{
+	RaftGroupStatus *out = &node->status;
+	bool		was_caught_up = node->is_caught_up;
+
+	out->leader_commit = Max(out->leader_commit, status->commit);
+	node->is_caught_up = status->has_quorum && raft_group_visible(node->group) >= out->leader_commit;
+	if (was_caught_up || node->is_caught_up)
+		out->caught_up_at = GetCurrentTimestamp();
+}
+
 static RaftTerm
 term_at(void *core, RaftIndex index)
 {
@@ -148,6 +164,7 @@ raft_node_publish(RaftNode *node)
 	out->last_term = raft_core_term_at(node->core, status->last);
 	out->durable = status->durable;
 	out->commit = status->commit;
+	note_caught_up(node, status);
 	out->floor = status->floor;
 	out->remote_applied = Max(out->remote_applied, status->remote_applied);
 	if (status->awaited > raft_group_awaited(group))

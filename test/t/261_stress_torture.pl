@@ -2,7 +2,7 @@
 # leadership is transferred, servers are restarted one after the other, a member is away until the
 # log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
 # After each round all acknowledged commands and transactions are there once, and all members hold
-# the same.  Transaction ids and sequences only advance.
+# the same.  Transaction ids and sequences only advance, and /primary agrees with who takes writes.
 #
 # Before any fault of a round, an ordinary owner copies, closes, renames and grants, and no leader may change.
 # The faults begin with stalling or ending one worker of one group, during which ordinary roles must

@@ -5,14 +5,15 @@
 use strict;
 use warnings;
 
-use FindBin;
 use PostgreSQL::Test::Utils;
 use RaftConsumer;
 use RaftExtra;
+use RaftHttp;
 use RaftSlots;
 use Test::More;
 
 my $cluster = RaftSlots->new;
+my $http    = RaftHttp->new($cluster);
 my $leader  = $cluster->start;
 my ($first, $second) = $cluster->others($leader);
 my @all  = $cluster->names;
@@ -94,13 +95,11 @@ sub exceed_limit
 		});
 }
 
-my ($metric) = slurp_file("$FindBin::RealBin/../../doc/examples/sql_exporter.yml") =~
-  /name: raft_slot\n.*?query: \|(.*?)\n\n/s;
-my $behind =
-  "SET LOCAL ROLE pg_monitor; SELECT concat(string_agg(slot, ' ')) FROM ($metric) m WHERE behind > 0";
-$cluster->becomes([$first], $behind, 'dead',
-	'the shipped metric shows the consumer that is behind');
-$cluster->becomes([$second], $behind, '', "the shipped metric ignores a follower's slots");
+$http->becomes(
+	sub { join ' ', $http->samples($first, 'slot_lag_entries') =~ /slot="(\w+)"\} [1-9]/g },
+	'dead', '/metrics shows the consumer that is behind');
+$http->becomes(sub { $http->samples($second, 'slot_|"check"') },
+	qr/^raft_pg_refresh\S+ \S+$/, "/metrics ignores a follower's slots");
 
 exceed_limit($second);
 $cluster->check_finds("$second unserved slot dead It lacks changes.*",

@@ -134,6 +134,8 @@ raft_applier_publish_batch(Applier *applier, const RaftBatch *batch)
 
 	/* Publish the counters for pg_stat_raft before waking any process, which may read them. */
 	applier->status.transactions++;
+	for (int i = 0; i < batch->n_applied; i++)
+		applier->status.commits += raft_is_transaction(batch->entries[i].entry.kind);
 	applier->status.commands += batch->n_commands;
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;

@@ -388,6 +388,13 @@ extern bool raft_log_get_entry(RaftLogShared *shared, RaftRelFile file, RaftInde
 extern uint64 raft_log_bytes_from(RaftLogShared *shared, RaftRelFile file, RaftIndex index);
 
 /*
+ * Estimates the size of the entries from "first" to "last" from shared memory alone, without a lock.  The
+ * result is exact for recent entries.  Old ones, and those that the log does not have yet, are taken to be
+ * of average size.
+ */
+extern double raft_log_estimate_bytes(RaftLogShared *shared, RaftRelFile file, RaftIndex first, RaftIndex last);
+
+/*
  * Chooses a batch of entries for a message: it begins at "first", ends at "last" or earlier, and
  * has at most max_bytes, but at least one entry.  Returns the batch's last index, and its size in
  * *bytes; 0 if "first" is not in the log.  This is the core's RaftBatchEnd callback; arg is a

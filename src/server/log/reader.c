@@ -495,6 +495,25 @@ raft_log_bytes_from(RaftLogShared *shared, RaftRelFile file, RaftIndex index)
 	return found ? view.tail - pos : 0;
 }
 
+double
+raft_log_estimate_bytes(RaftLogShared *shared, RaftRelFile file, RaftIndex first, RaftIndex last)
+{
+	RaftLogView view;
+	double		average = RAFT_RECORD_HEADER;
+	uint64		start;
+	uint64		end;
+
+	if (first > last)
+		return 0;
+	if (!raft_ring_view(shared, file, &view) || view.first_index > view.last_index)
+		return average * (last + 1 - first);
+	average = (double) (view.tail - view.first_pos) / (view.last_index + 1 - view.first_index);
+	if (first < view.first_index || first > view.last_index || !raft_ring_position(shared, first, &start) ||
+		!raft_ring_position(shared, Min(last, view.last_index) + 1, &end) || !raft_ring_unchanged(shared, &view))
+		return average * (last + 1 - first);
+	return (end - start) + average * (last - Min(last, view.last_index));
+}
+
 uint64
 raft_log_position(RaftLogReader *reader, RaftIndex index)
 {

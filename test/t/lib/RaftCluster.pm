@@ -117,7 +117,7 @@ sub new
 		{
 			$ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
 			my $done =
-			  eval { $self->{nodes}{$name}->init(extra => [ '--no-locale', '-E', 'UTF8' ]); 1; };
+			  eval { $self->{nodes}{$name}->init(extra => [ '--no-locale', '-E', $options{encoding} // 'UTF8' ]); 1; };
 			print STDERR $@ if !$done;
 			POSIX::_exit($done ? 0 : 1);
 		}

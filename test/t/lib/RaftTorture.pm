@@ -32,6 +32,7 @@ use RaftDatabases;
 use RaftFaults;
 use RaftFeatures;
 use RaftFeeds;
+use RaftHttp;
 use RaftIncidents;
 use RaftIndexes;
 use RaftIndexWorkers;
@@ -43,6 +44,7 @@ use RaftOperations qw(@servers);
 use RaftOverlaps;
 use RaftOwner;
 use RaftPolicies;
+use RaftPrimaries;
 use RaftStalls;
 use RaftSwaps;
 use Test::More;
@@ -57,7 +59,7 @@ my @tables =
 my $is_long = $ENV{RAFT_LONG};
 my $seed    = $ENV{RAFT_SEED} || ($is_long ? time : 1);
 my $pause   = $is_long ? 0.005 : 0.05;
-my ($cluster, $managers, $stalls, $swaps, $owner, $feeds, $batches, $faults);
+my ($cluster, $http, $managers, $stalls, $swaps, $owner, $feeds, $batches, $faults);
 my @members;
 my @serving;    # the members that have had no snapshot since the late consumer has last read
 my %has_run;    # the features that some round has had
@@ -194,7 +196,8 @@ sub start_clients
 	my ($number) = @_;
 	my %clients;
 
-	$clients{counters} = RaftCounters->start($cluster);
+	$clients{counters}  = RaftCounters->start($cluster);
+	$clients{primaries} = RaftPrimaries->start($cluster, $http);
 	Thresholds::restore();
 	if (has('index workers'))
 	{
@@ -268,7 +271,7 @@ sub check_clients
 	  )
 	  && (!has('copies') || ok($swaps->stop, 'databases can still be written, copied and swapped'))
 	  && is($clients{counters}->check, '', 'transaction ids and sequences have only advanced')
-	  && all { $_->check } grep { $_ } @clients{ 'row security', 'neighbor' };
+	  && all { $_->check } grep { $_ } @clients{ 'primaries', 'row security', 'neighbor' };
 }
 
 sub check_round
@@ -311,6 +314,7 @@ sub check_late_consumer
 # The last tests, which show that the checks can fail.  They damage a member.
 sub check_the_checks
 {
+	RaftPrimaries::check_the_check();
 	check_late_consumer()                          if has('slots');
 	$batches->check_coverage                       if $batches;
 	$feeds->check_the_check                        if $feeds;
@@ -412,6 +416,7 @@ sub create_cluster
 
 			# A new leader's subscription is to be at work while that still builds indexes.
 			has('subscription') ? (wal_retrieve_retry_interval => '500ms') : () });
+	$http = RaftHttp->new($cluster);
 	RaftOperations::use_cluster($cluster);
 	@serving = @members = $cluster->names;
 	return;
@@ -433,6 +438,7 @@ sub start
 	$swaps    = RaftSwaps->new($cluster) if RaftFeatures::is_possible('copies');
 	$owner    = RaftOwner->new($cluster);
 	RaftCounters::create($cluster);
+	RaftPrimaries::create($cluster);
 	RaftIncidents::create($cluster, $stalls, $faults->disk) if $is_long;
 	RaftMigrations::create($cluster)                        if $is_long;
 	RaftNeighbor::create($cluster)                          if has('neighbor');

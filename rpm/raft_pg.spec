@@ -18,6 +18,7 @@ Source0:        %{sname}-%{sversion}.tar.gz
 BuildRequires:  gcc
 BuildRequires:  krb5-devel
 BuildRequires:  libicu-devel
+BuildRequires:  libmicrohttpd-devel
 BuildRequires:  make
 BuildRequires:  openssl-devel
 BuildRequires:  postgresql%{pgmajorversion}-devel

@@ -1,28 +1,23 @@
-# Alerts for raft_pg, on the metrics of sql_exporter.yml.  Scrape them every 15 s or more often.
+# Alerts for the /metrics of raft_pg.  Scrape the servers of a group in one job, every 15 s or more often.
 # https://example.org/raft_pg is a placeholder: replace it by the address of your copy of the manual.
 
 groups:
   - name: raft_pg
     rules:
-      # The exporter keeps repeating the last values of a server that is down.
-      - record: raft:reporting
-        expr: changes(sql_raft_node{col="time"}[45s]) > 0
-
-      # also if the group has reported in the last day, and no longer does
+      # The second part notices that no server of a group answers any more, for a day.
       - alert: RaftNoLeader
         expr: |
-          max by (database, group_id) (last_over_time(sql_raft_node{col="is_writable"}[1d]))
-            unless on (group_id)
-              (sql_raft_node{col="is_writable"} == 1 and on (group_id, node) raft:reporting)
+          max by (job, database) (raft_pg_writable) == 0
+            or (max by (job) (last_over_time(raft_pg_primary[1d])) unless on (job) raft_pg_writable)
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.database }}: No node takes writes'
+          summary: '{{ or $labels.database $labels.job }}: No node takes writes'
           description: See raft_cluster on any node that is up.
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftnoleader
 
       - alert: RaftNobodyCanTakeOver
-        expr: sql_raft_successors{col="ready"} == 0 and on (group_id, node) raft:reporting
+        expr: raft_pg_successors == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -31,9 +26,7 @@ groups:
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftnobodycantakeover
 
       - alert: RaftMemberCannotTakeOver
-        expr: |
-          sql_raft_successors{col="voters"} > ignoring (col) sql_raft_successors{col="ready"}
-            and on (group_id, node) raft:reporting
+        expr: raft_pg_successors < raft_pg_other_voters
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -42,7 +35,7 @@ groups:
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftmembercannottakeover
 
       - alert: RaftSlowTakeover
-        expr: sql_raft_takeover{col="seconds"} > 10 and on (group_id, node) raft:reporting
+        expr: raft_pg_takeover_seconds > 10
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -51,9 +44,7 @@ groups:
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftslowtakeover
 
       - alert: RaftLogNearlyFull
-        expr: |
-          sql_raft_log_bytes{col="used"} / ignoring (col) sql_raft_log_bytes{col="capacity"} > 0.9
-            and on (group_id, node) raft:reporting
+        expr: raft_pg_log_used_bytes / raft_pg_log_capacity_bytes > 0.9
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -62,7 +53,7 @@ groups:
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftlognearlyfull
 
       - alert: RaftRepair
-        expr: increase(sql_raft_events{col="repairs"}[1h]) > 0
+        expr: increase(raft_pg_repairs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.database }}: Node {{ $labels.node }} was stuck, and has taken a snapshot'
@@ -72,9 +63,7 @@ groups:
       # Allow more time if a consumer runs only now and then.  RaftCheck reports a lost slot.
       - alert: RaftConsumerStalled
         expr: |
-          max by (database, group_id, slot) (sql_raft_slot{col="behind"} > 0
-            and ignoring (col) changes(sql_raft_slot{col="confirmed"}[1m]) == 0
-            and on (group_id, node) raft:reporting)
+          max by (job, database, slot) (raft_pg_slot_lag_entries > 0 and changes(raft_pg_slot_confirmed_index[1m]) == 0)
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -84,11 +73,10 @@ groups:
 
       # Leave out what you accept, as in {problem!="unlogged rows"}.
       - alert: RaftCheck
-        expr: |
-          max by (job, datname, problem) (sql_raft_check > 0 and on (instance) raft:reporting)
+        expr: max by (job, database, problem) (raft_pg_check_findings)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ or $labels.datname "A server" }}: {{ $labels.problem }}'
+          summary: '{{ or $labels.database "A server" }}: {{ $labels.problem }}'
           description: See raft_check() in the main database.
           runbook_url: https://example.org/raft_pg/doc/tasks/troubleshooting.md#raftcheck

@@ -60,7 +60,8 @@ spec:
       containers:
         - name: postgres
           image: registry.example.com/raft_pg:1.0
-          ports: [{name: postgresql, containerPort: 5432}]
+          args: [-c, "raft_pg.http_listen=*:8008"]
+          ports: [{name: postgresql, containerPort: 5432}, {name: http, containerPort: 8008}]
           envFrom:
             - secretRef: {name: db}
           env:
@@ -76,24 +77,23 @@ spec:
               value: app_user
             - name: POSTGRES_DB
               value: app
-          # A rolling update waits for this.  Copying a large database may take a day.
+          # A rolling update waits for this.  Copying a large database may take a day.  Only the image's
+          # script knows whether the init scripts are complete.
           startupProbe:
             exec:
               command: [raft-entrypoint.sh, health, "25"]
             periodSeconds: 5
             timeoutSeconds: 30
             failureThreshold: 20000
-          # A pod that is cut off leaves the service "db".  An election is too short for that.
+          # A pod that is cut off or far behind leaves the service "db".  An election is too short for that.
           readinessProbe:
-            exec:
-              command: [raft-entrypoint.sh, ready, "4"]
+            httpGet: {port: http, path: "/readiness?lag=30s"}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
           # Only a server that hangs is restarted.  A restart would not bring a majority back.
           livenessProbe:
-            exec:
-              command: [raft-entrypoint.sh, alive, "4"]
+            httpGet: {port: http, path: /liveness}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

@@ -17,9 +17,13 @@
 #include "membership/remote.h"
 #include "status/cluster.h"
 #include "utils/float.h"
+#include "utils/guc.h"
 
 /* How many leaders the status page shows. */
 #define RECENT_LEADERS	12
+
+/* The shortest time for which /cluster waits for a peer. */
+#define MIN_PEER_TIMEOUT_MS	1000
 
 /*
  * The query for the leaders, as JSON values.  Two of the reasons in worker/reasons.c and membership/transfer.c
@@ -188,6 +192,10 @@ raft_http_describe_cluster(RaftAnswer *answer, const char *unused)
 	RaftAnswer *rows;
 
 	require_extension();
+
+	/* By default, check_patroni waits as long for us as we would for a frozen peer. */
+	SetConfigOption("raft_pg.connect_timeout", psprintf("%d", Max(raft_connect_timeout_ms / 2, MIN_PEER_TIMEOUT_MS)),
+					PGC_SIGHUP, PGC_S_OVERRIDE);
 	cluster = raft_cluster_collect();
 	rows = raft_cluster_server_rows(cluster);
 	for (int i = 0; i < rows->n_rows; i++)

@@ -35,6 +35,7 @@ typedef struct Source
 	int			timeouts;		/* how many times raft_pg.connect_timeout the task may take */
 
 	bool		is_wanted;
+	bool		is_outdated;	/* a server's state has changed since the last refresh began */
 	Refresh    *running;		/* may be NULL */
 	Refresh    *finished;		/* NULL before the first has ended */
 	RaftTime	expires;		/* when that one ceases to be fresh */
@@ -49,7 +50,7 @@ static Source sources[] = {
 bool
 raft_http_want(RaftHttpSource source)
 {
-	bool		is_fresh = raft_now() < sources[source].expires;
+	bool		is_fresh = raft_now() < sources[source].expires && !sources[source].is_outdated;
 
 	sources[source].is_wanted |= !is_fresh && sources[source].running == NULL;
 	return is_fresh;
@@ -124,9 +125,10 @@ start_refresh(Source *source)
 	refresh->answer.name = source->name;
 	launch_inspector(source, refresh);
 	refresh->deadline = refresh->inspector == NULL ? refresh->started :
-		raft_deadline_in((long) source->timeouts * raft_connect_timeout_ms);
+		raft_deadline_in((long) source->timeouts * Max(raft_connect_timeout_ms, 1000));
 	source->running = refresh;
-	source->is_wanted = false;
+	source->expires = 0;
+	source->is_wanted = source->is_outdated = false;
 	MemoryContextSwitchTo(TopMemoryContext);
 }
 
@@ -160,7 +162,7 @@ take_result(Source *source)
 
 	/* The status page must not show a dead server beside the findings from before its death. */
 	if (old_states != NULL && new_states != NULL && strcmp(old_states, new_states) != 0)
-		sources[SOURCE_CHECK].expires = 0;
+		sources[SOURCE_CHECK].is_outdated = true;
 
 	if (source->finished != NULL)
 		MemoryContextDelete(source->finished->context);

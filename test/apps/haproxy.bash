@@ -1,21 +1,17 @@
-# HAProxy at the address of "proxied", with the files of doc/examples.
+# HAProxy at the address of "proxied", by default with the configuration in doc/examples.
 
+# leads_to node: succeeds if two connections in a row reach it.  HAProxy takes turns among the servers that are up.
 leads_to()
 {
-    [ "$(proxied psql -XAtc 'SHOW cluster_name')" = "$1" ] &&
-        [ "$(proxied psql -XAtc 'SHOW cluster_name')" = "$1" ]
+    [ "$(proxied PGCONNECT_TIMEOUT=3 psql -XAtc 'SHOW cluster_name')" = "$1" ] &&
+        [ "$(proxied PGCONNECT_TIMEOUT=3 psql -XAtc 'SHOW cluster_name')" = "$1" ]
 }
 
-# start_haproxy [command of sed that changes the configuration]
+# start_haproxy [command of sed that changes the configuration] [another configuration]
 start_haproxy()
 {
-    admin_sql "$leader" "CREATE ROLE monitor LOGIN PASSWORD '$password'"
-    echo "*:*:app:monitor:$password" | write pgpass
-    chmod 600 pgpass
-    sed "s|/etc/haproxy|$dir|" "$top/doc/examples/raft_is_writable" | write raft_is_writable
-    chmod +x raft_is_writable
-    sed "s|/usr/local/bin|$dir|; s|path /usr/bin|path $bin:/usr/bin|; s|:5000|$network.9:$port|
-        s|10\.0\.0\(.*\):5432|$network\1:$port|; ${1:-}" "$top/doc/examples/haproxy.cfg" | write haproxy.cfg
+    sed "s|:5000|$network.9:$port|; s|:5001|$network.8:$port|; s|8008|$http_port|
+        s|10\.0\.0\(.*\):5432|$network\1:$port|; ${1:-}" "${2:-$top/doc/examples/haproxy.cfg}" | write haproxy.cfg
     as_user haproxy -D -f haproxy.cfg -p haproxy.pid
     wait_for 'connection to the leader' leads_to "$leader"
 }

@@ -1,7 +1,8 @@
-# pgbench through HAProxy.
+# pgbench through HAProxy, with the manual's configuration.
 
 . "$here/haproxy.bash"
 packages=haproxy
+settings='raft_pg.max_apply_delay = -1'
 
 set_up()
 {
@@ -9,33 +10,30 @@ set_up()
     proxied pgbench --initialize --foreign-keys --quiet
 }
 
-# Succeeds once the leader has logged so many connections over TCP.  Only checks make them here.
-has_been_checked()
+# readers_reach node...: succeeds if the port for reads leads to exactly these servers.
+readers_reach()
 {
-    [ "$(grep -c 'connection received: host=127' "$dir/$leader.log")" -ge "$1" ]
+    [ "$(for _ in 1 2 3 4; do
+        proxied psql -XAt -h "$network.8" -c 'SHOW cluster_name'
+    done | sort -u | xargs)" = "$*" ]
 }
 
-# outlasts_slow_checks pid: while each login takes 2 s, this client must keep its session, and new
-# ones must reach the leader.  When the third check arrives, HAProxy has judged two.
-outlasts_slow_checks()
+avoids_lagging_follower()
 {
-    admin_sql "$leader" 'ALTER SYSTEM SET pre_auth_delay = 2'
-    admin_sql "$leader" 'ALTER SYSTEM SET log_connections = on'
-    admin_sql "$leader" 'SELECT pg_reload_conf()'
-    wait_for 'slow checks' has_been_checked 3
-    kill -0 "$1" || die 'slow checks have closed a session on the leader'
-    leads_to "$leader" || die 'slow checks have marked the leader down'
-    admin_sql "$leader" 'ALTER SYSTEM RESET ALL'
-    admin_sql "$leader" 'SELECT pg_reload_conf()'
+    # shellcheck disable=SC2046
+    wait_for 'reads on both followers' readers_reach $(all_but "$leader")
+    hold_follower 1
+    wait_for 'reads on the follower that does not lag' readers_reach "$(all_but "$leader" | grep -vx "$held")"
+    release_follower
 }
 
 # A leader that hands over keeps running, and leaves this session open, so the proxy must end it.
 before_failover()
 {
+    avoids_lagging_follower
     proxied pgbench --no-vacuum --client 4 --transactions 50
     proxied psql -Xc 'SET raft_pg.keep_session = on' -c "SELECT pg_sleep($PATIENCE)" &
     wait_for 'session through the proxy' sleeps "$leader"
-    outlasts_slow_checks $!
     admin_sql "$leader" 'SELECT raft_transfer_leadership()'
     if wait $!; then die 'the session on the former leader was not closed'; fi
     wait_for 'new leader' have_leader "${nodes[@]}"

@@ -17,7 +17,7 @@ set_up()
     go test -c -vet=off -o tests "$MODULE"
     chmod a+rx tests
     admin psql -Xq -c "ALTER ROLE postgres PASSWORD 'password'"
-    start_haproxy '/^ *bind /s/$/,127.0.0.1:5433/'
+    start_haproxy '0,/^ *bind /s/^ *bind .*/&,127.0.0.1:5433/'
 }
 
 # run_tests names: runs the tests that match, four at a time.

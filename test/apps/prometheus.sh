@@ -1,8 +1,8 @@
-# Prometheus with an SQL exporter for each node, and the files of doc/examples.  Only addresses and
-# intervals are changed.  prometheus.yml has the cases for promtool, which makes up its own metrics.
+# Prometheus scrapes the servers, with the files of doc/examples.  Only the time until an alert fires is
+# changed.  prometheus.yml has the cases for promtool, which makes up its own metrics.
 # Debian has no Grafana, so we send the dashboard's queries to Prometheus ourselves.
 
-packages='prometheus prometheus-sql-exporter jq'
+packages='prometheus jq curl'
 settings='raft_pg.max_apply_delay = -1'
 dashboard=$top/doc/examples/grafana.json
 
@@ -30,7 +30,7 @@ panel()
     local query
 
     query=$(from_dashboard ".panels[] | select(.title == \"$1\") | .targets[].expr")
-    echo "(($query)${2:+ and on (node) sql_raft_node{node=\"$2\"\}})"
+    echo "(($query)${2:+ and on (node) raft_pg_term{node=\"$2\"\}})"
 }
 
 # shows title comparison [node]: waits until the panel has such a value.
@@ -72,7 +72,6 @@ dashboard_shows_lag()
     release_follower
 }
 
-# The exporter of the dead server still says that it leads.
 dashboard_shows_failover()
 {
     shows Leader '== 1' "$leader"
@@ -84,41 +83,52 @@ dashboard_shows_failover()
     expect 'tested panels' "$(from_dashboard '.panels[].title' | sort)" "$(sort -u tested_panels)"
 }
 
+# fires alert [label="value"]: waits until it does.
+fires()
+{
+    wait_for "alert $*" is_true "ALERTS{alertstate=\"firing\", alertname=\"$1\", ${2:-}}"
+}
+
+all_alerts_end()
+{
+    wait_for 'end of all alerts' is_true 'absent(ALERTS)'
+}
+
 set_up()
 {
-    local host targets=
-
     promtool check rules "$top/doc/examples/alerts.yml"
     promtool test rules "$here/prometheus.yml"
-    create_monitor
-    for host in ${hosts//,/ }; do
-        sed -e "s/localhost:5432/$host:$port/; s/sslmode=require/sslmode=disable/" \
-            -e 's/: 5s/: 1s/; s/: 1m/: 5s/' \
-            "$top/doc/examples/sql_exporter.yml" | write "$host.yml"
-        in_background "$host" env PGPASSFILE="$dir/pgpass" prometheus-sql-exporter \
-            -config.file "$host.yml" -web.listen-address "$host:$((port + 1))"
-        targets="$targets'$host:$((port + 1))', "
-    done
-    write alerts.yml <"$top/doc/examples/alerts.yml"
+    sed 's/for: .*/for: 3s/' "$top/doc/examples/alerts.yml" | write alerts.yml
     write server.yml <<END
 global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [alerts.yml]
-scrape_configs: [{job_name: raft, static_configs: [{targets: [$targets]}]}]
+scrape_configs: [{job_name: raft, static_configs: [{targets: [${hosts//,/:$http_port, }:$http_port]}]}]
 END
     in_background server prometheus --config.file server.yml --storage.tsdb.path series \
         --web.listen-address "$network.9:$((port + 1))"
 }
 
+# Two frozen servers leave no majority.  One is the leader, whose last samples must not count.
+survives_freezes()
+{
+    local frozen=("$leader" "$(all_but "$leader" | head -n 1)")
+
+    signal_server STOP "${frozen[0]}"
+    wait_for 'another leader' is_true "$(panel Leader) unless on (node) raft_pg_term{node=\"$leader\"}"
+    fires RaftNobodyCanTakeOver
+    signal_server STOP "${frozen[1]}"
+    fires RaftNoLeader 'database="app"'
+    signal_server CONT "${frozen[0]}"
+    signal_server CONT "${frozen[1]}"
+    all_alerts_end
+    wait_for leader have_leader "${nodes[@]}"
+}
+
 before_failover()
 {
-    local series
-
-    for series in $(grep -o 'sql_[a-z_]*{[^}]*}' alerts.yml | sort -u); do
-        wait_for "$series of both databases on each node" is_true "count($series) == 6"
-    done
-    wait_for 'two successors' is_true 'sql_raft_successors{col="ready"} == 2'
-    wait_for 'report of each node' is_true 'count(raft:reporting) == 6'
-    wait_for 'end of all alerts' is_true 'absent(ALERTS)'
+    wait_for 'both databases on each node' is_true 'count(raft_pg_takeover_seconds) == 6'
+    wait_for 'two successors' is_true 'raft_pg_successors == 2'
+    all_alerts_end
 
     expect jobs raft "$(choices job)"
     expect databases 'app postgres' "$(choices database)"
@@ -129,20 +139,27 @@ before_failover()
 
     admin_sql "$leader" 'CREATE UNLOGGED TABLE cache AS SELECT 1'
     admin_sql "$leader" "SELECT raft_alter_system('max_connections', '120')" postgres
-    wait_for 'alert about a database' is_true 'ALERTS{datname="app", problem="unlogged rows"}'
-    wait_for 'alert about the servers' is_true 'ALERTS{datname="", problem="pending restart"}'
-    shows Findings 'and on (datname, problem) ALERTS{problem="unlogged rows"}'
+    fires RaftCheck 'database="app", problem="unlogged rows"'
+    fires RaftCheck 'database="", problem="pending restart"'
+    shows Findings 'and on (database, problem) ALERTS{problem="unlogged rows"}'
+    curl -sf "$(url_of "$leader")/metrics" | promtool check metrics
     admin_sql "$leader" 'DROP TABLE cache'
     admin_sql "$leader" "SELECT raft_alter_system('max_connections', NULL)" postgres
-    wait_for 'end of these alerts' is_true 'absent(ALERTS)'
+    all_alerts_end
+
+    switch_over
     dashboard_shows_health
+    survives_freezes
 }
 
 after_failover()
 {
-    wait_for 'new leader' is_true "sql_raft_node{col=\"is_writable\", node=\"$leader\"} == 1"
     dashboard_shows_failover
-    wait_for 'silence of the old one' is_true "absent(raft:reporting{node=\"$dead\"})"
-    expect 'nodes that report' 2 "$(values_of 'count(raft:reporting{database="app"})')"
-    wait_for alert is_true "ALERTS{alertname=\"RaftMemberCannotTakeOver\", node=\"$leader\"}"
+    fires RaftMemberCannotTakeOver "node=\"$leader\""
+    fires RaftCheck 'problem="unreachable"'
+}
+
+after_restart()
+{
+    all_alerts_end
 }

@@ -12,6 +12,7 @@ start_quorum()
 
     for node in p s1 s2; do
         port[$node]=$(free_port)
+        port[http_$node]=$(free_port)
     done
     create_server p
     start_server p
@@ -19,7 +20,8 @@ start_quorum()
     for standby in s1 s2; do
         as_user pg_basebackup -D "$work/$standby" -c fast -R \
             -d "$(conninfo p) application_name=$standby"
-        echo "port = ${port[$standby]}" | as_user tee -a "$work/$standby/postgresql.conf" >/dev/null
+        printf '%s\n' "port = ${port[$standby]}" "raft_pg.http_listen = '127.0.0.1:${port[http_$standby]}'" |
+            as_user tee -a "$work/$standby/postgresql.conf" >/dev/null
         start_server $standby
     done
     sql p "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (s1, s2)'"

@@ -146,7 +146,7 @@ $http->becomes(
 unlike(everything($other), qr/refused|could not/i, 'the text of the error is not shown');
 
 $cluster->pause($other);
-like(members($leader, qw(name state)), qr/$other unreachable/, '/cluster waits for a frozen server, and then says so');
+$http->becomes(sub { members($leader, qw(name state)) }, qr/$other unreachable/, '/cluster shows a frozen server');
 $cluster->resume($other);
 
 done_testing();

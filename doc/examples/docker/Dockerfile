@@ -8,14 +8,15 @@ ARG POSTGRES_TAG=15-bookworm
 FROM postgres:$POSTGRES_TAG AS build
 RUN apt-get update && \
     apt-get install -y --no-install-recommends \
-        build-essential libicu-dev libpq-dev "postgresql-server-dev-$PG_MAJOR=$PG_VERSION"
+        build-essential libicu-dev libmicrohttpd-dev libpq-dev "postgresql-server-dev-$PG_MAJOR=$PG_VERSION"
 WORKDIR /source
 COPY Makefile raft_pg.control ./
 COPY src src
 RUN make -j "$(nproc)" && make install DESTDIR=/staged
 
 FROM postgres:$POSTGRES_TAG
-RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libmicrohttpd12 tini && \
+    rm -rf /var/lib/apt/lists/*
 COPY --from=build /staged/usr /usr
 COPY doc/examples/docker/raft-entrypoint.sh /usr/local/bin/
 

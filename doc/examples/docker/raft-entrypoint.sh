@@ -3,11 +3,9 @@
 #
 #     raft-entrypoint.sh [postgres] [option...]    prepares an empty volume, and runs the server
 #     raft-entrypoint.sh health [seconds]          succeeds if the server is up to date in all databases
-#     raft-entrypoint.sh ready [seconds]           succeeds if it has a leader in the main database
-#     raft-entrypoint.sh alive [seconds]           succeeds if PostgreSQL answers at all
 #     raft-entrypoint.sh command...                runs any other command
 #
-# A check fails after so many seconds, by default 4.  Give it less than its caller waits.
+# The check fails after so many seconds, by default 4.  Give it less than its caller waits.
 #
 # This script never decides whether to found a group or to join one: the server does, from its
 # settings.  So the init scripts cannot run on the temporary server, as they do in the official
@@ -142,6 +140,8 @@ check_health()
 {
     local state databases database
 
+    # A database's owner must not choose the superuser's search_path.
+    export PGOPTIONS='-c search_path=pg_catalog -c role=none -c raft_pg.local_session=on'
     state=$(sql <<<"SELECT raft_barrier('3s') \\gset"$'\n'"SELECT $STATE") || exit 1
     [ "$state" != "$PENDING" ] && [ "$state" != "$STARTED" ] || die "$state, but not complete"
 
@@ -160,18 +160,6 @@ END
         ) || exit 1
         [ -z "$state" ] || die "this server has not yet joined the group of database \"$state\""
     done
-}
-
-# probe health|ready|alive.  A database's owner must not choose the superuser's search_path.
-probe()
-{
-    export PGOPTIONS='-c search_path=pg_catalog -c role=none -c raft_pg.local_session=on'
-
-    case $1 in
-        health) check_health ;;
-        ready) [ "$(sql <<<'SELECT has_quorum FROM raft_state()')" = t ] || die 'there is no leader' ;;
-        alive) pg_isready --quiet --username "$POSTGRES_USER" --dbname postgres || [ $? = 1 ] ;;
-    esac
 }
 
 # start_node postgres [option...]
@@ -209,12 +197,12 @@ start_node()
 }
 
 [[ ${1:--} != -* ]] || set -- postgres "$@"
-if [[ $1 =~ ^(health|ready|alive)$ ]]; then
+if [ "$1" = health ]; then
     # Docker would kill only this process, and leave psql waiting.  timeout ends all that it starts.
-    timeout --verbose "${2:-4}" "${BASH_SOURCE[0]}" probe "$1" || exit 1
+    timeout --verbose "${2:-4}" "${BASH_SOURCE[0]}" probe || exit 1
 elif [ "$1" = probe ]; then
     docker_setup_env
-    probe "$2"
+    check_health
 elif [ "$1" = postgres ] && ! _pg_want_help "$@"; then
     docker_setup_env
     start_node "$@"

@@ -12,8 +12,10 @@ const TIMEOUT_MS = 3000;
 const MAX_MEMBERS_AGE_S = 15;
 const MAX_FINDINGS_AGE_S = 90;
 
-// The seconds of commits that the chart shows.  This is also the width of its viewBox.
+// The most and the fewest seconds of commits that the chart shows, and the width of its viewBox.
 const CHART_S = 120;
+const MIN_CHART_S = 15;
+const CHART_WIDTH = 120;
 
 const HEALTHY_STATES = ['running', 'streaming'];
 const PASSING_STATES = ['lagging', 'starting', 'waiting', 'copying', 'no leader'];
@@ -159,13 +161,14 @@ function showCommits(status) {
     return;
 
   const peak = Math.max(...rates.map(({ rate }) => rate));
-  const x = clock => (CHART_S - status.clock + clock).toFixed(1);
+  const span = Math.max(status.clock - rates[0].clock, MIN_CHART_S);
+  const x = clock => (CHART_WIDTH * (1 - (status.clock - clock) / span)).toFixed(1);
   const points = rates.map(({ clock, rate }) => `${x(clock)},${(40 - 40 * rate / Math.max(peak, 1)).toFixed(1)}`).join(' ');
 
   fill('#commits output', Math.round(rates.at(-1).rate).toLocaleString());
-  fill('#commits .note', `All databases, in the last two minutes. Peak: ${Math.round(peak).toLocaleString()}.`);
+  fill('#commits .note', `Committed or applied on this server, in the last ${Math.round(span)} s. Peak: ${Math.round(peak).toLocaleString()}.`);
   $('#commits polyline').setAttribute('points', points);
-  $('#commits polygon').setAttribute('points', `${x(rates[0].clock)},40 ${points} ${CHART_S},40`);
+  $('#commits polygon').setAttribute('points', `${x(rates[0].clock)},40 ${points} ${CHART_WIDTH},40`);
 }
 
 // --- leaders ---
@@ -193,7 +196,7 @@ function showLeaders(history, members) {
 
 function show(status) {
   const isKnown = status.members?.length > 0 && status.members_age <= MAX_MEMBERS_AGE_S;
-  const members = isKnown ? status.members : [];
+  const members = isKnown ? status.members.sort((a, b) => a.name.localeCompare(b.name, [], { numeric: true })) : [];
   const findings = status.findings_age <= MAX_FINDINGS_AGE_S ? status.findings : null;
 
   if (isKnown)

@@ -105,6 +105,21 @@ installcheck()
     as_user pg_ctl -D "$data" -m fast -w stop >>"$log" 2>&1
 }
 
+# Links the library again without libmicrohttpd.  A server must then start, and say why it has no HTTP.
+without_http()
+{
+    local log=$work/without_http.log begin=$SECONDS good=1 bad=0
+
+    rm "$work/vpath/src/http/setting.o" "$work/vpath/raft_pg.so"
+    {
+        vpath_make COPT="-Werror -O0 -g0" WITHOUT_HTTP=1 &&
+            ! readelf -d "$work/vpath/raft_pg.so" | grep microhttpd &&
+            as_user postgres --single -D "$work/installcheck" -c shared_preload_libraries="$work/vpath/raft_pg" \
+                -c raft_pg.http_listen=localhost:8008 postgres </dev/null
+    } >"$log" 2>&1 && grep -q '"raft_pg.http_listen" is not supported by this build' "$log" || good=0 bad=1
+    result "it builds without libmicrohttpd, and says so" "$good" "$bad" $((SECONDS - begin)) "$log"
+}
+
 # Builds the library with the Makefile's own options, in another copy of the server, and runs the SQL and
 # the isolation tests there.
 optimized()

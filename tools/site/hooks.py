@@ -85,7 +85,7 @@ def on_files(files, config):
         # MkDocs reports the link to a file that does not exist.
         if name in files.src_uris or not (TOP / name).exists():
             continue
-        if name.endswith((".md", ".svg")):
+        if name.endswith((".md", ".png", ".svg")):
             file = File(name, str(TOP), config.site_dir, False)
         else:
             file = Listing(name, config)

@@ -166,7 +166,7 @@ function showCommits(status) {
   const points = rates.map(({ clock, rate }) => `${x(clock)},${(40 - 40 * rate / Math.max(peak, 1)).toFixed(1)}`).join(' ');
 
   fill('#commits output', Math.round(rates.at(-1).rate).toLocaleString());
-  fill('#commits .note', `Committed or applied on this server, in the last ${Math.round(span)} s. Peak: ${Math.round(peak).toLocaleString()}.`);
+  fill('#commits .note', `On this server, in the last ${Math.round(span)} s. Peak: ${Math.round(peak).toLocaleString()}.`);
   $('#commits polyline').setAttribute('points', points);
   $('#commits polygon').setAttribute('points', `${x(rates[0].clock)},40 ${points} ${CHART_WIDTH},40`);
 }

@@ -13,8 +13,8 @@
 
 #include <sys/resource.h>
 
-#include "feed/feed.h"
-#include "feed/subscriptions.h"
+#include "logical/slots/slots.h"
+#include "logical/subscriptions/subscriptions.h"
 #include "hooks.h"
 #include "http/http.h"
 #include "miscadmin.h"
@@ -43,7 +43,7 @@
 #include "server/proposal/waiting.h"
 #include "session/termination.h"
 #include "session/relay.h"
-#include "session/residents.h"
+#include "session/primary_only.h"
 #include "status/status.h"
 #include "twophase/twophase.h"
 #include "util/after_commit.h"
@@ -102,7 +102,7 @@ watch_groups(void)
 	for (int n = 0; n < raft_shared->n_groups; n++)
 	{
 		raft_watch_applier(&raft_shared->groups[n], n, raft_client_may_fail);
-		raft_watch_residents(&raft_shared->groups[n], n);
+		raft_watch_primary_only_workers(&raft_shared->groups[n], n);
 	}
 	return raft_terminate_stale_sessions();
 }
@@ -136,7 +136,7 @@ shmem_request(void)
 	raft_locks_shmem_request();
 	raft_refusals_shmem_request();
 	raft_waiting_shmem_request();
-	raft_residents_shmem_request();
+	raft_primary_only_shmem_request();
 	raft_clients_shmem_request();
 	raft_relay_shmem_request();
 	raft_index_workers_shmem_request();
@@ -151,7 +151,7 @@ shmem_startup(void)
 	raft_after_commit_shmem_startup();
 	raft_refusals_shmem_startup();
 	raft_waiting_shmem_startup();
-	raft_residents_shmem_startup();
+	raft_primary_only_shmem_startup();
 	raft_clients_shmem_startup();
 	raft_relay_shmem_startup();
 	raft_index_workers_shmem_startup();
@@ -188,7 +188,7 @@ _PG_init(void)
 	}
 	raft_login_add_connections();
 	check_process_limit();
-	raft_feed_add_senders();
+	raft_failover_slot_add_senders();
 
 	raft_preloaded = true;
 }

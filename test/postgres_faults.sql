@@ -2,7 +2,7 @@
 -- Give it to psql on a throw-away server with wal_level = logical and max_prepared_transactions > 0.  Tried on 18.6.
 -- The last four paragraphs crash the server, so each needs a psql of its own.
 
--- "tuple concurrently updated" (t/lib/RaftFeeds.pm), from the second of two sessions.
+-- "tuple concurrently updated" (t/lib/RaftLogical.pm), from the second of two sessions.
 CREATE SUBSCRIPTION twice CONNECTION '' PUBLICATION one WITH (connect = false, slot_name = NONE);
 BEGIN; ALTER SUBSCRIPTION twice DISABLE;
 \! psql -c 'ALTER SUBSCRIPTION twice SET PUBLICATION two WITH (refresh = false)' postgres & sleep 1

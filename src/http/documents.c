@@ -37,7 +37,7 @@
 
 /* The query for the logical slots of a group, and the last entry that each consumer has confirmed. */
 #define SLOTS_QUERY \
-	"SELECT name, reached FROM " RAFT_SCHEMA ".feeds" \
+	"SELECT name, reached FROM " RAFT_SCHEMA ".failover_slots" \
 	" WHERE NOT is_lost AND NOT is_temporary AND group_id = (SELECT group_id FROM " RAFT_SCHEMA ".node)"
 
 /* --- JSON --- */
@@ -54,14 +54,14 @@ add_field(StringInfo json, const char *name, const char *value)
 static void
 add_string(StringInfo json, const char *name, const char *text)
 {
-	add_field(json, name, text != NULL ? raft_http_quote(text) : NULL);
+	add_field(json, name, text !=NULL ? raft_http_quote(text) : NULL);
 }
 
 /* Appends a field with a number, unless its text is NULL.  Another server has sent that, so we don't copy it. */
 static void
 add_number(StringInfo json, const char *name, const char *text)
 {
-	double		number = text != NULL ? strtod(text, NULL) : get_float8_nan();
+	double		number = text !=NULL ? strtod(text, NULL) : get_float8_nan();
 
 	add_field(json, name, isfinite(number) ? psprintf("%.15g", number) : NULL);
 }
@@ -277,7 +277,7 @@ add_slot_metrics(StringInfo out)
 	{
 		RaftAnswer *slots;
 
-		if (!node->leadership.is_leader || raft_group_keeper_wanted(node->group) == 0)
+		if (!node->leadership.is_leader || raft_group_slot_sync_wanted(node->group) == 0)
 			continue;
 		slots = raft_ask_databases(list_make1_oid(node->group->database), list_slots, "", 1,
 								   raft_deadline_in(raft_connect_timeout_ms));

@@ -128,7 +128,7 @@ is_complete(const RaftServerHealth *server)
 	if (was_complete)
 		return true;
 	if (!raft_shared->has_no_empty_node ||
-		(raft_replicates_server() && (!differences->has_read_rows || differences->lacks_database)))
+		(raft_replicates_server() && (!differences->has_read_rows || differences->is_missing_database)))
 		return false;
 	foreach_ptr(const RaftNodeHealth, node, server->nodes)
 	{
@@ -136,7 +136,10 @@ is_complete(const RaftServerHealth *server)
 			return false;
 	}
 
-	/* Our own rows of raft.databases may be old, so this is final only if the reconciler has the current ones. */
+	/*
+	 * Our own rows of raft.databases may be old, so this is final only if the reconciler has the
+	 * current ones.
+	 */
 	was_complete = raft_replicates_server() && differences->is_known &&
 		differences->row_changes == pg_atomic_read_u32(&raft_shared->row_changes);
 	return true;
@@ -154,14 +157,20 @@ takes_writes(const RaftServerHealth *server)
 	int			n_others = 0;
 	int			n_writable = 0;
 
-	/* Logins wait until the reconciler has read raft.databases in this term; see raft_await_databases(). */
+	/*
+	 * Logins wait until the reconciler has read raft.databases in this term; see
+	 * raft_await_databases().
+	 */
 	if (!server->main->is_writable ||
 		(raft_replicates_server() && !raft_group_is_adopting(main_group) &&
 		 raft_shared->differences.term != raft_group_term(main_group)))
 		return false;
 	foreach_ptr(const RaftNodeHealth, node, server->nodes)
 	{
-		/* A database that is being created has no data yet, but neither has a node that is starting. */
+		/*
+		 * A database that is being created has no data yet, but neither has a node that is
+		 * starting.
+		 */
 		if (node != server->main && !node->group->is_witness && (node->has_data || (is_taking_over && !was_complete)))
 		{
 			n_others++;

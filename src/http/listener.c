@@ -265,7 +265,10 @@ raft_http_main(Datum arg)
 {
 	struct MHD_Daemon *daemon;
 
-	/* Without a database we would ignore SIGUSR1, by which the postmaster says that an inspector has exited. */
+	/*
+	 * Without a database we would ignore SIGUSR1, by which the postmaster says that an inspector
+	 * has exited.
+	 */
 	pqsignal(SIGUSR1, procsignal_sigusr1_handler);
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);

@@ -53,10 +53,10 @@ raft_http_quote(const char *text)
 
 	initStringInfo(&out);
 	appendStringInfoChar(&out, '"');
-	for (const char *end = text + strlen(text); text < end; text += Max(length, 1))
+	for (const char *end = text +strlen(text); text <end; text +=Max(length, 1))
 	{
 		length = pg_encoding_verifymbchar(PG_UTF8, text, (int) (end - text));
-		if (length < 0 || (unsigned char) *text < ' ')
+		if (length < 0 || (unsigned char) *text <' ')
 			appendStringInfo(&out, "\\\\x%02x", (unsigned char) *text);
 		else if (*text == '"' || *text == '\\')
 			appendStringInfo(&out, "\\%c", *text);

@@ -28,13 +28,13 @@
 /* The files of the status page.  The Makefile converts them into string literals. */
 static const char page_html[] =
 #include "src/http/page/index.html.inc"
-;
+		   ;
 static const char page_css[] =
 #include "src/http/page/status.css.inc"
-;
+		   ;
 static const char page_script[] =
 #include "src/http/page/status.js.inc"
-;
+		   ;
 
 static const struct
 {

@@ -214,7 +214,7 @@ leave(bool cascade, const RaftCall *others)
 	if (raft_preloaded)
 		raft_subscription_hooks->leave(is_last);
 	if (raft_preloaded && !is_last)
-		raft_feed_hooks.drop_local_slots();
+		raft_failover_slot_hooks.drop_local_slots();
 	raft_drop_extension(cascade);
 	raft_note_left();
 	unlabel_other_databases();

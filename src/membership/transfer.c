@@ -173,7 +173,7 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
  * failure for a transfer that then happens.
  */
 static void
-hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline, const char *reason)
+transfer_leadership(RaftGroup *group, RaftNodeId successor, RaftTime deadline, const char *reason)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	Oid			database = group->database;
@@ -303,9 +303,9 @@ transfer_to(RaftGroup *group, const char *name, RaftTime deadline, const char *r
 	RaftNodeId	leader;
 
 	if (successor != group->node_id)
-		hand_over(first, first_successor, deadline, reason);
+		transfer_leadership(first, first_successor, deadline, reason);
 	if (first != group && raft_group_role(first) != RAFT_LEADER)
-		hand_over(group, successor, deadline, reason);
+		transfer_leadership(group, successor, deadline, reason);
 	if (raft_group_role(group) != RAFT_LEADER)
 		raft_client_resign();
 	leader = raft_require_known_leader(group, raft_deadline_in(raft_wait_timeout_ms));

@@ -7,7 +7,7 @@
  * The starter creates the database, the extension and the members' role if they are missing, and
  * then calls raft_start() or raft_join().  An empty database may be new, or it may
  * belong to a member whose disk was emptied, and which has thus forgotten its votes.  So the
- * starter first calls raft.standing() on all listed members:
+ * starter first calls raft.node_status() on all listed members:
  *
  *	if one of them has a leader				it joins as a new member, in place of its former self
  *	if all are empty or forming this group	it founds the group with them
@@ -17,10 +17,10 @@
  * one, which the other starters then find and join.  On a leader, the starter stores the addresses of
  * members that have moved.
  *
- * The answers may be outdated, so safety does not rest on them.  A founder's vote and log do not
- * count until all founders have agreed on each other's log ids (worker/formation.c), and no member
+ * The answers may be outdated, so safety does not rest on them.  An initial member's vote and log do not
+ * count until all initial members have agreed on each other's log ids (worker/formation.c), and no member
  * of a formed group agrees a second time.  If the group turns out to have been formed without our
- * log, we discard our node and join.  The founders ask only the listed members, so a group must
+ * log, we discard our node and join.  The initial members ask only the listed members, so a group must
  * have no others: see check_is_known() in membership/join.c.
  *
  *-------------------------------------------------------------------------
@@ -34,7 +34,7 @@
 #include "mb/pg_wchar.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
-#include "membership/standing.h"
+#include "membership/node_status.h"
 #include "miscadmin.h"
 #include "provisioning/provisioning.h"
 #include "server/group/node_label.h"
@@ -99,11 +99,11 @@ publish_reason(const char *message)
 /* --- the decision --- */
 
 /*
- * Raises an ERROR unless all n answers to raft.standing() allow founding the group.  The message
+ * Raises an ERROR unless all n answers to raft.node_status() allow founding the group.  The message
  * names the members that stand in the way, and becomes the reason why the starter waits.
  */
 static void
-check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
+check_may_bootstrap(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 {
 	StringInfoData text;
 	StringInfo	causes = makeStringInfo();
@@ -112,9 +112,9 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 	initStringInfo(&text);
 	for (int i = 0; i < n; i++)
 	{
-		const char *obstacle = raft_founding_obstacle(&answers[i], wanted);
+		const char *obstacle = raft_bootstrap_obstacle(&answers[i], wanted);
 
-		exists |= raft_has_answered(&answers[i], STANDING_STATE, "formed");
+		exists |= raft_has_answered(&answers[i], NODE_STATUS_STATE, "formed");
 		if (obstacle != NULL)
 			appendStringInfo(&text, "%snode \"%s\", which %s", text.len > 0 ? "; " : "waiting for ",
 							 answers[i].name, obstacle);
@@ -137,7 +137,7 @@ check_may_found(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 /*
  * Drops the extension if this node has tried to found the group, but the group was formed with
  * another log for this node's name.  The starter's next try then joins the group instead.  "answer"
- * is the result of raft.standing() on a member that has a leader; it has the log id that the group
+ * is the result of raft.node_status() on a member that has a leader; it has the log id that the group
  * has recorded for our name, or 0.  We read our own log id after that answer, so the group cannot
  * have recorded a log of ours that we do not know yet.
  */
@@ -148,7 +148,7 @@ discard_if_left_out(const RaftAnswer *answer)
 
 	if (group == NULL || (raft_log_exists() && group->log_id == 0) ||
 		(group->log_id != 0 &&
-		 raft_has_answered(answer, STANDING_LOG, psprintf(INT64_FORMAT, (int64) group->log_id))))
+		 raft_has_answered(answer, NODE_STATUS_LOG, psprintf(INT64_FORMAT, (int64) group->log_id))))
 		return;
 	ereport(LOG,
 			(errmsg("Raft group was formed without this log of node \"%s\", which joins it instead",
@@ -201,14 +201,14 @@ is_settled(bool *has_node)
  * Returns true if this process must exit, because the database is getting another locale.
  */
 static bool
-found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool has_node)
+bootstrap_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool has_node)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
 	const RaftAnswer *working = NULL;
 
-	raft_ask_standing(wanted->node, members, answers);
+	raft_ask_node_status(wanted->node, members, answers);
 	for (int i = 0; i < members->n; i++)
-		working = raft_has_answered(&answers[i], STANDING_STATE, "working") ? &answers[i] : working;
+		working = raft_has_answered(&answers[i], NODE_STATUS_STATE, "working") ? &answers[i] : working;
 
 	if (working != NULL && has_node)
 		discard_if_left_out(working);
@@ -219,10 +219,10 @@ found_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool h
 							  raft_literal(wanted->node), raft_literal(working->conninfo)));
 	else if (!has_node)
 	{
-		check_may_found(answers, members->n, wanted);
+		check_may_bootstrap(answers, members->n, wanted);
 		for (int i = 0; i < members->n; i++)
-			raft_assert(raft_has_answered(&answers[i], STANDING_STATE, "empty") ||
-						raft_has_answered(&answers[i], STANDING_STATE, "forming"));
+			raft_assert(raft_has_answered(&answers[i], NODE_STATUS_STATE, "empty") ||
+						raft_has_answered(&answers[i], NODE_STATUS_STATE, "forming"));
 		raft_execute("SELECT pg_catalog.raft_start()");
 	}
 	else if (is_outdated(members))
@@ -273,7 +273,7 @@ attempt(const char *database, bool *has_advanced)
 	else if (raft_database_awaits_adoption(oid))
 		(void) raft_start_node(&(RaftStartOptions) {.begins_alone = true});
 	else if (!raft_prepare_role(raft_listed_conninfo()))
-		return found_or_join(&wanted, &members, has_node);
+		return bootstrap_or_join(&wanted, &members, has_node);
 	return false;
 }
 

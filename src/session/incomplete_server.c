@@ -44,13 +44,13 @@
 #define BACKUP_PATIENCE_MS	2000
 
 /* True if the session's database lacked its data when we last looked. */
-static bool lacked_data = false;
+static bool was_missing_data = false;
 
 /* True if the client has called itself pg_dumpall, and has not been checked yet. */
 static bool is_dumpall = false;
 
 /* In a physical WAL sender, what the server lacked at the login; NULL if nothing. */
-static const char *lacked_at_login = NULL;
+static const char *missing_at_login = NULL;
 
 /* --- what this server lacks --- */
 
@@ -68,7 +68,7 @@ is_witness(Oid database)
  * be waiting for it, so we look into the current one ourselves.
  */
 bool
-raft_database_lacks_data(Oid database)
+raft_database_is_missing_data(Oid database)
 {
 	RaftGroup  *group = raft_group_find_unlocked(database);
 
@@ -83,7 +83,7 @@ raft_database_lacks_data(Oid database)
 
 /* Returns a sentence that says why a database with this name lacks its data. */
 static char *
-describe_lack(Oid database, const char *name)
+describe_missing_data(Oid database, const char *name)
 {
 	return psprintf(is_witness(database) ? _("Database \"%s\" is a witness, and has no data.") :
 					_("Database \"%s\" has not been copied to this server yet."), name);
@@ -91,7 +91,7 @@ describe_lack(Oid database, const char *name)
 
 /* Returns true if the starter has yet to create one of the databases that raft_pg.databases lists. */
 static bool
-lacks_listed_database(void)
+is_missing_listed_database(void)
 {
 	List	   *names = NIL;
 
@@ -114,12 +114,12 @@ lacks_listed_database(void)
  * be a guest on a server with other duties.
  */
 static const char *
-find_lack(void)
+find_missing_data(void)
 {
-	bool		lacks_database;
+	bool		is_missing_database;
 
 	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	lacks_database = raft_shared->differences.lacks_database;
+	is_missing_database = raft_shared->differences.is_missing_database;
 	LWLockRelease(raft_shared->lock);
 	InvalidateCatalogSnapshot();
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
@@ -127,60 +127,60 @@ find_lack(void)
 		Form_pg_database database = RAFT_FORM(pg_database, tuple);
 		RaftDatabaseState state = raft_database_label(database->oid).state;
 
-		if (!raft_database_is_pending(state) && raft_database_lacks_data(database->oid) &&
+		if (!raft_database_is_pending(state) && raft_database_is_missing_data(database->oid) &&
 			(raft_replicates_server() || !is_witness(database->oid)))
-			return describe_lack(database->oid, NameStr(database->datname));
+			return describe_missing_data(database->oid, NameStr(database->datname));
 	}
 
 	/* The reconciler's last word is void if this server has left the group since. */
-	if (raft_replicates_server() ? lacks_database && raft_database_is_member(raft_find_database(RAFT_MAIN_DATABASE)) :
-		lacks_listed_database())
+	if (raft_replicates_server() ? is_missing_database && raft_database_is_member(raft_find_database(RAFT_MAIN_DATABASE)) :
+		is_missing_listed_database())
 		return _("A database of the group has not been created on this server yet.");
 	return NULL;
 }
 
 /*
- * Returns false if shared memory shows that find_lack() would find nothing, so that a login need not read
+ * Returns false if shared memory shows that find_missing_data() would find nothing, so that a login need not read
  * the labels of all databases.  The answer can be outdated for a moment, so backups do not rely on it.
  */
 static bool
-may_lack_data(void)
+may_be_missing_data(void)
 {
-	bool		may_lack = !raft_replicates_server() || raft_shared->differences.lacks_database ||
+	bool		may_be_incomplete = !raft_replicates_server() || raft_shared->differences.is_missing_database ||
 		raft_shared->labels_changed || !raft_shared->has_no_empty_node || OidIsValid(raft_shared->empty_database);
 
 	foreach_group(group)
-		may_lack |= group->is_witness || raft_group_snapshot_wanted(group);
-	return may_lack;
+		may_be_incomplete |= group->is_witness || raft_group_snapshot_wanted(group);
+	return may_be_incomplete;
 }
 
 /*
- * Like find_lack(), for a backup.  If this server has its main database, we first wait a little.  A new
+ * Like find_missing_data(), for a backup.  If this server has its main database, we first wait a little.  A new
  * database usually arrives in a moment, and a new server knows of the others only when its reconciler has
  * read raft.databases.
  */
 static const char *
-find_lack_for_backup(void)
+find_missing_data_for_backup(void)
 {
 	RaftGroup  *main_group = raft_server_group();
 	RaftTime	deadline = raft_deadline_in(BACKUP_PATIENCE_MS);
 
-	if (main_group != NULL && main_group->state == RAFT_GROUP_RUNNING && !raft_database_lacks_data(main_group->database))
-		raft_await_reconciler(raft_shared->differences.has_read_rows && find_lack() == NULL, deadline);
-	return find_lack();
+	if (main_group != NULL && main_group->state == RAFT_GROUP_RUNNING && !raft_database_is_missing_data(main_group->database))
+		raft_await_reconciler(raft_shared->differences.has_read_rows && find_missing_data() == NULL, deadline);
+	return find_missing_data();
 }
 
 /* --- backups --- */
 
 /* Raises ERROR 55000 with this detail, unless it is NULL. */
 static void
-refuse_backup(const char *lack)
+refuse_backup(const char *missing)
 {
-	if (lack != NULL)
+	if (missing != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot take a backup of a server that does not have all data of its Raft group"),
-				 errdetail_internal("%s", lack),
+				 errdetail_internal("%s", missing),
 				 errhint("Try again later, or back up another member.")));
 }
 
@@ -193,7 +193,7 @@ static bool
 intercept_message(char type)
 {
 	if (type == 'T' && debug_query_string != NULL && strstr(debug_query_string, "BASE_BACKUP") != NULL)
-		refuse_backup(lacked_at_login);
+		refuse_backup(missing_at_login);
 	return false;
 }
 
@@ -205,14 +205,14 @@ intercept_message(char type)
 void
 raft_incomplete_before_query(void)
 {
-	bool		has_lacked = lacked_data;
+	bool		was_incomplete = was_missing_data;
 
-	if (has_lacked)
-		lacked_data = raft_database_lacks_data(MyDatabaseId);
-	if (has_lacked && XactReadOnly && IsolationUsesXactSnapshot())
-		refuse_backup(describe_lack(MyDatabaseId, MyProcPort->database_name));
+	if (was_incomplete)
+		was_missing_data = raft_database_is_missing_data(MyDatabaseId);
+	if (was_incomplete && XactReadOnly && IsolationUsesXactSnapshot())
+		refuse_backup(describe_missing_data(MyDatabaseId, MyProcPort->database_name));
 	if (is_dumpall)
-		refuse_backup(find_lack_for_backup());
+		refuse_backup(find_missing_data_for_backup());
 	is_dumpall = false;
 }
 
@@ -227,7 +227,7 @@ raft_incomplete_before_call(Oid function)
 	if (!IsBinaryUpgrade &&
 		(function == F_PG_BACKUP_START ||
 		 (function == F_SHOBJ_DESCRIPTION && namespace_search_path[0] == '\0' && !IsTransactionBlock())))
-		refuse_backup(find_lack_for_backup());
+		refuse_backup(find_missing_data_for_backup());
 }
 
 /* --- the login --- */
@@ -240,7 +240,7 @@ raft_incomplete_before_call(Oid function)
 void
 raft_incomplete_xact_event(XactEvent event)
 {
-	const char *lack = NULL;
+	const char *missing = NULL;
 
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
 		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
@@ -248,24 +248,24 @@ raft_incomplete_xact_event(XactEvent event)
 	is_dumpall = strcmp(application_name, "pg_dumpall") == 0;
 	if (!OidIsValid(MyDatabaseId))
 	{
-		if ((lack = find_lack_for_backup()) != NULL)
+		if ((missing = find_missing_data_for_backup()) != NULL)
 		{
-			lacked_at_login = MemoryContextStrdup(TopMemoryContext, lack);
+			missing_at_login = MemoryContextStrdup(TopMemoryContext, missing);
 			raft_intercept_messages(intercept_message);
 		}
 	}
 	else if (raft_leading_term(MyDatabaseId) == 0 || is_witness(MyDatabaseId))
 	{
-		lacked_data = raft_database_lacks_data(MyDatabaseId);
-		if (raft_is_operator(GetSessionUserId()) && may_lack_data())
-			lack = find_lack();
+		was_missing_data = raft_database_is_missing_data(MyDatabaseId);
+		if (raft_is_operator(GetSessionUserId()) && may_be_missing_data())
+			missing = find_missing_data();
 	}
 
 	/* On a witness that is no news. */
-	if (lack != NULL && !(raft_replicates_server() && is_witness(raft_find_database(RAFT_MAIN_DATABASE))))
+	if (missing != NULL && !(raft_replicates_server() && is_witness(raft_find_database(RAFT_MAIN_DATABASE))))
 		ereport(WARNING_CLIENT_ONLY,
 				(errcode(ERRCODE_WARNING),
 				 errmsg("this server does not have all data of its Raft group"),
-				 errdetail_internal("%s", lack),
+				 errdetail_internal("%s", missing),
 				 errhint("Read data and take backups on another member.")));
 }

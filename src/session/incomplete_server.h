@@ -15,7 +15,7 @@
  * witness, is waiting to join, or has not installed its first Raft snapshot.  Can be called during
  * authentication.
  */
-extern bool raft_database_lacks_data(Oid database);
+extern bool raft_database_is_missing_data(Oid database);
 
 /*
  * At the commit that ends a client's login, sends a WARNING if this server is still being filled, and

@@ -44,7 +44,7 @@ extern void raft_relay_accept_end(const struct Port *port);
 /* At the end of a relayed login, raises FATAL unless PostgreSQL has logged in the client's role. */
 extern void raft_relay_xact_event(XactEvent event);
 
-/* Moves the complete messages of a replication client from "in" to "out"; see feed/commands.c. */
+/* Moves the complete messages of a replication client from "in" to "out"; see logical/slots/commands.c. */
 extern void (*raft_relay_filter_hook) (StringInfo in, StringInfo out);
 
 /* --- relay_cancel.c --- */

@@ -22,7 +22,7 @@ COMMENT ON COLUMN raft.log.kind
     IS 'no-op, configuration, command, request (a command with a request id), transaction (its '
        'write set), grouped-transaction (one that followers commit with the next entry), chunk '
        '(of a large write set), release (of chunks), abort (of a request), set-apply, skip, '
-       'add-table, remove-table, verify, feed (see raft.feeds), padding (before a transaction with many '
+       'add-table, remove-table, verify, failover-slot (see raft.failover_slots), padding (before a transaction with many '
        'events for slots), message (for slots), '
        'prepare or finish (see raft.cross_group_changes); "unknown" and its '
        'number for what only a newer version executes';

@@ -88,7 +88,7 @@ CREATE FUNCTION raft.snapshot_contents(with_catalogs boolean,
                 WHEN s.nspname = 'raft'
                     THEN c.relname IN ('defined', 'failures', 'requests', 'settings', 'skips',
                                        'tables', 'cross_group_changes', 'databases', 'origins',
-                                       'feeds', 'in_doubt', 'leaders')
+                                       'failover_slots', 'in_doubt', 'leaders')
                         OR c.relname = 'indexes' AND with_catalogs
                 WHEN c.relkind = 'S' THEN c.relpersistence <> 't'
                 ELSE c.relkind IN ('r', 'm') AND c.relpersistence = 'p' AND c.relispopulated END)

@@ -75,9 +75,9 @@ CREATE FUNCTION raft.has_library(name text, preloaded boolean) RETURNS boolean
 COMMENT ON FUNCTION raft.has_library(text, boolean)
     IS 'whether this server has a library, or preloads it; called by other members';
 
-CREATE FUNCTION raft.founder(is_new boolean, OUT node text, OUT group_id uuid, OUT state text)
-    AS 'MODULE_PATHNAME', 'raft_sql_founder' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.founder(boolean)
+CREATE FUNCTION raft.initial_member(is_new boolean, OUT node text, OUT group_id uuid, OUT state text)
+    AS 'MODULE_PATHNAME', 'raft_sql_initial_member' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.initial_member(boolean)
     IS 'whether this node has data, or the state with which its group begins; called by the other '
        'first members';
 
@@ -101,10 +101,10 @@ COMMENT ON FUNCTION raft.admit_known(text, text, text, text, text, bigint, text,
     IS 'the same for a node whose name and address the leader knows; called by a server that '
        'starts from settings';
 
-CREATE FUNCTION raft.standing(member text, OUT state text, OUT node text, OUT group_id uuid,
+CREATE FUNCTION raft.node_status(member text, OUT state text, OUT node text, OUT group_id uuid,
                               OUT started bigint, OUT log_id bigint, OUT former_group uuid)
-    AS 'MODULE_PATHNAME', 'raft_sql_standing' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.standing(text)
+    AS 'MODULE_PATHNAME', 'raft_sql_node_status' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.node_status(text)
     IS 'whether this database belongs to a group; called by a server that starts from settings';
 
 -- Values can be secrets.  Row-level security without a policy hides them from pg_read_all_data.

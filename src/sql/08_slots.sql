@@ -1,7 +1,7 @@
 -- The logical replication slots that belong to the group, and the functions that the planner calls
 -- in place of PostgreSQL's functions for slots.
 
-CREATE TABLE raft.feeds (
+CREATE TABLE raft.failover_slots (
     name         name NOT NULL PRIMARY KEY,
     plugin       name NOT NULL,
     group_id     uuid NOT NULL,
@@ -11,21 +11,21 @@ CREATE TABLE raft.feeds (
     is_temporary boolean NOT NULL,
     is_lost      boolean NOT NULL
 );
-COMMENT ON TABLE raft.feeds IS 'the logical replication slots that belong to the group';
-COMMENT ON COLUMN raft.feeds.name IS 'name of the slot';
-COMMENT ON COLUMN raft.feeds.plugin IS 'the consumer''s output plugin';
-COMMENT ON COLUMN raft.feeds.group_id IS 'the group that created it; in any other, it is lost';
-COMMENT ON COLUMN raft.feeds.created IS 'index of the entry that created it';
-COMMENT ON COLUMN raft.feeds.confirmed IS 'the position that the consumer has confirmed';
-COMMENT ON COLUMN raft.feeds.reached IS 'the consumer needs no entry up to this index';
-COMMENT ON COLUMN raft.feeds.is_temporary IS 'true if it is temporary, or is being created';
-COMMENT ON COLUMN raft.feeds.is_lost IS 'true if PostgreSQL has invalidated it on a leader';
+COMMENT ON TABLE raft.failover_slots IS 'the logical replication slots that belong to the group';
+COMMENT ON COLUMN raft.failover_slots.name IS 'name of the slot';
+COMMENT ON COLUMN raft.failover_slots.plugin IS 'the consumer''s output plugin';
+COMMENT ON COLUMN raft.failover_slots.group_id IS 'the group that created it; in any other, it is lost';
+COMMENT ON COLUMN raft.failover_slots.created IS 'index of the entry that created it';
+COMMENT ON COLUMN raft.failover_slots.confirmed IS 'the position that the consumer has confirmed';
+COMMENT ON COLUMN raft.failover_slots.reached IS 'the consumer needs no entry up to this index';
+COMMENT ON COLUMN raft.failover_slots.is_temporary IS 'true if it is temporary, or is being created';
+COMMENT ON COLUMN raft.failover_slots.is_lost IS 'true if PostgreSQL has invalidated it on a leader';
 
 CREATE FUNCTION raft.unserved_slots(OUT slot_name name, OUT is_lost boolean, OUT reason text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_unserved_slots' LANGUAGE c ROWS 1;
 COMMENT ON FUNCTION raft.unserved_slots()
-    IS 'the slots of the group whose changes this node could not deliver as leader';
+    IS 'the failover slots whose changes this node could not deliver as leader';
 
 CREATE FUNCTION raft.slot_column(slot_name name, column_name text, value anyelement)
     RETURNS anyelement

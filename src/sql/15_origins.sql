@@ -1,4 +1,4 @@
--- The progress of subscriptions and other replication origins: see feed/origins.c.
+-- The progress of subscriptions and other replication origins: see logical/subscriptions/origins.c.
 
 CREATE TABLE raft.origins (
     name            text COLLATE "C" NOT NULL,

@@ -48,10 +48,10 @@ GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned
 GRANT EXECUTE ON FUNCTION raft.origin_create, raft.origin_advance, raft.origin_drop TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.transfer_for_member(text, interval, text, text) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.standing, raft.database_id, raft.admit_known, raft.witness_settings,
+GRANT EXECUTE ON FUNCTION raft.node_status, raft.database_id, raft.admit_known, raft.witness_settings,
                           raft.keeps_database, raft.awaits_drop
     TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.report(boolean), raft.facts(boolean), raft.founder(boolean),
+GRANT EXECUTE ON FUNCTION raft.report(boolean), raft.facts(boolean), raft.initial_member(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.begin_snapshot(), raft.log_base(uuid, bigint),
                           raft.snapshot_roles(), raft.large_object_roles(oid),
@@ -64,7 +64,7 @@ GRANT EXECUTE ON FUNCTION raft.report(boolean), raft.facts(boolean), raft.founde
 GRANT EXECUTE ON FUNCTION raft.library_version() TO PUBLIC;    -- no secret, like version()
 
 GRANT USAGE ON SCHEMA raft TO pg_monitor;
-GRANT SELECT ON raft.members, raft.tables, raft.feeds,
+GRANT SELECT ON raft.members, raft.tables, raft.failover_slots,
                 @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
                 @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
                 @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,

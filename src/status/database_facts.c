@@ -51,7 +51,7 @@
 #define SLOT_FACTS \
 	"SELECT 'logical slot', slot_name::text, '' FROM pg_replication_slots" \
 	" WHERE NOT temporary AND database = current_database()" \
-	"     AND plugin <> 'raft_pg' AND slot_name NOT IN (SELECT name FROM raft.feeds)" \
+	"     AND plugin <> 'raft_pg' AND slot_name NOT IN (SELECT name FROM raft.failover_slots)" \
 	" UNION ALL SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s" \
 	" WHERE database = current_database() AND to_jsonb(s) @> '{\"failover\": true}'"
 
@@ -95,7 +95,7 @@ static const struct
 		" FROM raft.maintenance WHERE task = 'reindex' AND raft.is_valid(object) GROUP BY object"
 	},
 	{
-		&raft_feeds_table,
+		&raft_failover_slots_table,
 		"SELECT CASE WHEN is_lost THEN 'lost slot' ELSE 'unserved slot' END, slot_name, reason"
 		" FROM raft.unserved_slots()"
 	}

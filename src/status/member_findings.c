@@ -13,7 +13,7 @@
 #include "raft_pg.h"
 
 #include "membership/membership.h"
-#include "membership/standing.h"
+#include "membership/node_status.h"
 #include "miscadmin.h"
 #include "server/group/node_label.h"
 #include "server/net/link.h"
@@ -21,20 +21,20 @@
 #include "status/findings.h"
 #include "utils/timestamp.h"
 
-/* Calls raft.standing() on these servers, a List of RaftGroupMember, and returns an array of the answers. */
+/* Calls raft.node_status() on these servers, a List of RaftGroupMember, and returns an array of the answers. */
 static RaftAnswer *
-ask_standing(const char *self, const List *servers)
+ask_node_status(const char *self, const List *servers)
 {
 	RaftAnswer *answers = palloc0(sizeof(RaftAnswer) * RAFT_MAX_MEMBERS);
 	RaftGivenMembers asked = {0};
 
 	foreach_ptr(const RaftGroupMember, server, servers)
 		asked.item[asked.n++] = (RaftGivenMember) {.name = server->name,.conninfo = server->conninfo};
-	raft_ask_standing(self, &asked, answers);
+	raft_ask_node_status(self, &asked, answers);
 	return answers;
 }
 
-/* Returns true if an answer to raft.standing() has this group id in this column. */
+/* Returns true if an answer to raft.node_status() has this group id in this column. */
 static bool
 names_group(const RaftAnswer *answer, int column, const uint8 *group_id)
 {
@@ -71,10 +71,10 @@ check_other_groups(const RaftCluster *cluster)
 	 * Our connection strings lead to the main database, so we compare that one's group, wherever
 	 * we are.
 	 */
-	answers = ask_standing(self, strangers);
+	answers = ask_node_status(self, strangers);
 	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
 	{
-		if (raft_has_answered(answer, STANDING_FORMER_GROUP, group_id))
+		if (raft_has_answered(answer, NODE_STATUS_FORMER_GROUP, group_id))
 			replaced = raft_add_finding(replaced, "replaced group", NULL, self, answer->name,
 										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
 												 answer->name));
@@ -102,16 +102,16 @@ raft_check_own_membership(const RaftCluster *cluster)
 	return check_other_groups(cluster);
 }
 
-/* Adds the finding for a server that is listed but is no member, by its answer to raft.standing(). */
+/* Adds the finding for a server that is listed but is no member, by its answer to raft.node_status(). */
 static List *
 add_non_member(List *findings, const RaftNodeRow *self, const RaftAnswer *answer)
 {
-	if (names_group(answer, STANDING_GROUP, self->former_group) && !raft_has_answered(answer, STANDING_STATE, "empty"))
+	if (names_group(answer, NODE_STATUS_GROUP, self->former_group) && !raft_has_answered(answer, NODE_STATUS_STATE, "empty"))
 		return raft_add_finding(findings, "former member", NULL, answer->name, NULL,
-								raft_has_answered(answer, STANDING_STATE, "working") ?
+								raft_has_answered(answer, NODE_STATUS_STATE, "working") ?
 								"It is still in the group from before raft_recover(), which has a leader of its own." :
 								"It is still in the group from before raft_recover(), which could elect a leader of its own.");
-	if (raft_has_answered(answer, STANDING_STATE, "empty") || raft_has_answered(answer, STANDING_STATE, "forming") ||
+	if (raft_has_answered(answer, NODE_STATUS_STATE, "empty") || raft_has_answered(answer, NODE_STATUS_STATE, "forming") ||
 		raft_server_is_new(answer))
 		return raft_add_finding(findings, "waiting", NULL, answer->name, NULL, "It is new, and has not joined yet.");
 	return raft_add_finding(findings, "no member", NULL, answer->name, NULL,
@@ -145,7 +145,7 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 		if (!is_member(cluster, listed->name))
 			missing = lappend(missing, listed);
 	}
-	answers = ask_standing(self->node, missing);
+	answers = ask_node_status(self->node, missing);
 	for (int i = 0; i < list_length(missing); i++)
 	{
 		/* It may have joined while we were asking. */

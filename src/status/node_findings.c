@@ -68,7 +68,7 @@ raft_add_state_finding(List *findings, const RaftCluster *cluster, const RaftClu
 
 /*
  * Adds a finding if a database has no leader.  It only needs an election if a majority of its voters runs, or if
- * the group is new, so that the logs end with the founders' entry of term 1.
+ * the group is new, so that the logs end with the initial members' entry of term 1.
  */
 static List *
 check_leader(List *findings, const RaftCluster *cluster, const RaftClusterDatabase *database)
@@ -151,13 +151,13 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 	const RaftClusterNode *node = &database->nodes[server];
 	const char *name = cluster->servers[server].member.name;
 	const char *reason = node->column[REPORT_REASON];
-	bool		lacks_snapshot = has_failed_snapshot(reason);
+	bool		is_missing_snapshot = has_failed_snapshot(reason);
 
-	if (lacks_snapshot)
+	if (is_missing_snapshot)
 		findings = raft_add_finding(findings, "failed snapshot", database->name, name, NULL, reason);
 
 	/* In the main database, the facts of that server tell why it cannot join a further one. */
-	if (node->state == STATE_COPYING || (node->state == STATE_STARTING && lacks_snapshot) ||
+	if (node->state == STATE_COPYING || (node->state == STATE_STARTING && is_missing_snapshot) ||
 		(database != cluster->current && (node->has_main_state || node->state == STATE_WAITING)))
 		return findings;
 

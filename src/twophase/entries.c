@@ -202,7 +202,7 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 
 /*
  * A session stores the index of prepared DDL in raft.defined only after it has committed the
- * holder.  Later entries wait for that, so only the last one can lack it.
+ * local prepared transaction.  Later entries wait for that, so only the last one can lack it.
  */
 void
 raft_twophase_complete_entry(RaftGroup *group, RaftIndex index)

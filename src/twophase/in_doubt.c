@@ -55,7 +55,7 @@ raft_in_doubt_insert(const RaftInDoubt *row)
  * Returns the contents of a tuple, into which the result points.
  *
  * Nobody locks these rows, so xmax is never a MultiXactId.  The client's transaction had its xid
- * before the applier stored the row, whereas a later holder gets one afterwards.
+ * before the applier stored the row, whereas a later local prepared transaction gets one afterwards.
  */
 static RaftInDoubt *
 read_row(Relation table, HeapTuple tuple)
@@ -76,7 +76,7 @@ read_row(Relation table, HeapTuple tuple)
 	row->changes = values[COLUMN_CHANGES];
 	if ((tuple->t_data->t_infomask & HEAP_XMAX_INVALID) == 0 && TransactionIdIsInProgress(xmax))
 	{
-		row->holder = xmax;
+		row->local_prepared = xmax;
 		row->is_original = TransactionIdPrecedes(xmax, HeapTupleHeaderGetRawXmin(tuple->t_data));
 	}
 	return row;
@@ -131,7 +131,7 @@ raft_in_doubt_delete(const char *gid)
 	return row != NULL;
 }
 
-/* SnapshotSelf takes no predicate locks, which could fail a SERIALIZABLE holder's deletion. */
+/* SnapshotSelf takes no predicate locks, which could fail a SERIALIZABLE local prepared transaction's deletion. */
 List *
 raft_in_doubt_list(void)
 {

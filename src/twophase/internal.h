@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * internal.h
- *	  Declarations shared by the files of this folder.  README.md explains holders and guards.
+ *	  Declarations shared by the files of this folder.  README.md explains local prepared transactions and fallback table locks.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,9 +17,10 @@
 /* This folder's part of a group's shared memory. */
 struct RaftTwoPhase
 {
-	pg_atomic_uint32 has_holders;	/* false if this node certainly has none */
+	pg_atomic_uint32 has_local_prepared;	/* false if this node certainly has none */
 	pg_atomic_uint32 must_release;	/* must the applier roll back all before its next batch? */
-	pg_atomic_uint64 guarded_at;	/* raft_now() when guards were last taken; 0 = never */
+	pg_atomic_uint64 fallback_locked_at;	/* raft_now() when fallback table locks were last
+											 * taken; 0 = never */
 
 	/*
 	 * A SERIALIZABLE snapshot must have a higher xmax than this full xid, or it may lack a guarded
@@ -54,7 +55,7 @@ typedef struct RaftInDoubt
 	Datum		changes;
 
 	/* These come from the tuple's header. */
-	TransactionId holder;		/* the running transaction that has deleted the row, if any */
+	TransactionId local_prepared;	/* the running transaction that has deleted the row, if any */
 	bool		is_original;	/* is that the one which the client has prepared? */
 } RaftInDoubt;
 
@@ -135,7 +136,7 @@ extern List *raft_held_locks(void);
 extern void raft_held_locks_acquire(const List *locks, bool for_session);
 
 /*
- * Appends a RAFT_SEGMENT_LOCKS with those of "locks" that a later holder needs, and with the tables
+ * Appends a RAFT_SEGMENT_LOCKS with those of "locks" that a later local prepared transaction needs, and with the tables
  * that the transaction has written.  Raises ERROR 0A000 if a lock forbids PREPARE.
  */
 extern void raft_held_locks_encode(StringInfo out, const List *locks);
@@ -143,46 +144,46 @@ extern void raft_held_locks_encode(StringInfo out, const List *locks);
 /* Returns the locks of a stored transaction, and sets *tables to its RaftWrittenTables. */
 extern List *raft_held_locks_decode(const RaftInDoubt *transaction, List **tables);
 
-/* Releases those of "locks" that only order commits, which a holder must not inherit. */
+/* Releases those of "locks" that only order commits, which a local prepared transaction must not inherit. */
 extern void raft_held_locks_release_ordering(const List *locks);
 
 /* Releases the transaction's locks on system catalogs. */
 extern void raft_held_locks_release_catalogs(void);
 
-/* --- guards.c --- */
+/* --- fallback_locks.c --- */
 
 /* Returns the flags that say how the current transaction has locked rows. */
-extern int	raft_guards_flags(void);
+extern int	raft_fallback_locks_flags(void);
 
 /*
- * Returns the guards, as RaftHeldLocks, for a transaction with these flags, locks and tables.  The
+ * Returns the fallback table locks, as RaftHeldLocks, for a transaction with these flags, locks and tables.  The
  * caller must hold those locks.  "is_applied" says that the current transaction has made its
  * changes.
  */
-extern List *raft_guards_choose(int flags, const List *locks, const List *tables, bool is_applied);
+extern List *raft_fallback_locks_choose(int flags, const List *locks, const List *tables, bool is_applied);
 
-/* Like raft_guards_before_query(), for a utility statement. */
-extern void raft_guards_before_statement(Node *statement);
+/* Like raft_fallback_locks_before_query(), for a utility statement. */
+extern void raft_fallback_locks_before_statement(Node *statement);
 
-/* Raises ERROR 40001 if the transaction, which is about to end, has got past a guard. */
-extern void raft_guards_before_commit(void);
+/* Raises ERROR 40001 if the transaction, which is about to end, has got past a fallback table lock. */
+extern void raft_fallback_locks_before_commit(void);
 
-/* Call these around the commit of a SERIALIZABLE transaction that has guards. */
-extern void raft_guards_before_serializable(void);
-extern void raft_guards_after_serializable(RaftGroup *group);
+/* Call these around the commit of a SERIALIZABLE transaction that has fallback table locks. */
+extern void raft_fallback_locks_before_serializable(void);
+extern void raft_fallback_locks_after_serializable(RaftGroup *group);
 
-/* Returns true if another process or a holder has guards in this database. */
-extern bool raft_guards_exist(Oid database);
+/* Returns true if another process or a local prepared transaction has fallback table locks in this database. */
+extern bool raft_fallback_locks_exist(Oid database);
 
-/* --- holders.c --- */
+/* --- local_prepared.c --- */
 
-/* Waits for the sessions that are making or committing a holder, and locks others out. */
-extern void raft_holders_lock(void);
+/* Waits for the sessions that are making or committing a local prepared transaction, and locks others out. */
+extern void raft_local_prepared_lock(void);
 
-/* Rolls back the holder of a stored transaction, unless its session has yet to prepare it. */
-extern void raft_holder_release(const RaftInDoubt *row);
+/* Rolls back the local prepared transaction of a stored transaction, unless its session has yet to prepare it. */
+extern void raft_local_prepared_release(const RaftInDoubt *row);
 
-/* If this process keeps locks in place of holders, raises the write fence and releases them. */
+/* If this process keeps locks in place of local prepared transactions, raises the write fence and releases them. */
 extern void raft_kept_locks_release(void);
 
 /* --- lifecycle.c --- */
@@ -192,7 +193,7 @@ extern void raft_twophase_check_upgrade(const Node *statement);
 
 /* --- listing.c --- */
 
-/* One of PostgreSQL's prepared transactions on this server, be it a holder or a local one. */
+/* One of PostgreSQL's prepared transactions on this server, be it a local prepared transaction or a local one. */
 typedef struct RaftPreparedXact
 {
 	TransactionId xid;
@@ -215,12 +216,12 @@ extern bool raft_twophase_is_replicated(void);
 extern LOCKTAG raft_gid_lock_tag(const char *gid);
 
 /*
- * Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a holder.
+ * Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a local prepared transaction.
  */
 extern LOCKTAG raft_preparing_lock_tag(void);
 
 /*
- * Has the group store the current transaction, which PostgreSQL then prepares as its holder.  After
+ * Has the group store the current transaction, which PostgreSQL then prepares as its local prepared transaction.  After
  * an ERROR, nothing is stored.  Does nothing for a local transaction.  "gid" is NULL if C code
  * prepares the transaction.
  */

@@ -4,7 +4,7 @@
  *	  What becomes of prepared transactions when a node leaves, or is recovered, dropped or upgraded.
  *
  * Only a running group can decide a transaction.  So whoever has stopped a node must not wait for a
- * holder, but roll it back.  And whoever removes raft.in_doubt must refuse, or say what is lost.
+ * local prepared transaction, but roll it back.  And whoever removes raft.in_doubt must refuse, or say what is lost.
  *
  * The functions here also work without a node, and without the extension.
  *
@@ -67,23 +67,23 @@ has_locks_in(Oid database)
 		if (prepared->database == database)
 			return true;
 	}
-	return raft_guards_exist(database);
+	return raft_fallback_locks_exist(database);
 }
 
 static void
-release_holders(void)
+release_local_prepared(void)
 {
 	if (stored() == NIL)
 		return;
-	raft_holders_lock();
+	raft_local_prepared_lock();
 	foreach_ptr(const RaftInDoubt, row, stored())
-		raft_holder_release(row);
+		raft_local_prepared_release(row);
 }
 
 static void
 discard(void)
 {
-	release_holders();
+	release_local_prepared();
 	foreach_ptr(const RaftInDoubt, row, stored())
 	{
 		ereport(WARNING,
@@ -114,7 +114,7 @@ raft_twophase_check_drop(Oid table)
 		require_none("drop extension " RAFT_EXTENSION, NULL);
 }
 
-/* pg_upgrade's own check finds only holders.  Its pg_dump executes LOCK in each old database. */
+/* pg_upgrade's own check finds only local prepared transactions.  Its pg_dump executes LOCK in each old database. */
 void
 raft_twophase_check_upgrade(const Node *statement)
 {
@@ -126,5 +126,5 @@ raft_twophase_check_upgrade(const Node *statement)
 }
 
 const RaftInDoubtHooks raft_in_doubt_callbacks = {
-	require_none, has_ddl, has_locks_in, release_holders, discard, roll_back_all
+	require_none, has_ddl, has_locks_in, release_local_prepared, discard, roll_back_all
 };

@@ -4,7 +4,7 @@
  *	  Lists the prepared transactions of this server, and replaces the function of pg_prepared_xacts.
  *
  * A transaction manager forgets its decision about a transaction that the view does not show.  So
- * the view shows raft.in_doubt, as of a linearizable read, whether or not this node has holders.
+ * the view shows raft.in_doubt, as of a linearizable read, whether or not this node has local prepared transactions.
  *
  *-------------------------------------------------------------------------
  */
@@ -139,7 +139,7 @@ show(FunctionCallInfo fcinfo, const RaftPreparedXact *prepared)
 }
 
 /*
- * Replaces pg_prepared_xact().  Returns the group's transactions, with the xid of the holder or
+ * Replaces pg_prepared_xact().  Returns the group's transactions, with the xid of the local prepared transaction or
  * null, and then the server's other ones.
  */
 Datum
@@ -158,7 +158,7 @@ raft_sql_prepared_xact(PG_FUNCTION_ARGS)
 	foreach_ptr(const RaftInDoubt, row, rows)
 	{
 		RaftPreparedXact prepared = {
-			row->holder, row->gid, row->prepared, raft_role_by_key(row->owner, NULL), MyDatabaseId
+			row->local_prepared, row->gid, row->prepared, raft_role_by_key(row->owner, NULL), MyDatabaseId
 		};
 
 		show(fcinfo, &prepared);

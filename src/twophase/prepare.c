@@ -6,10 +6,10 @@
  * At XACT_EVENT_PRE_PREPARE, the session makes the checks that PrepareTransaction() would make
  * afterwards, and proposes an entry as COMMIT does.  Each applier, ours included, stores that in
  * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a
- * holder.
+ * local prepared transaction.
  *
  * If it aborts after it has proposed the entry, the write fence is raised, and the applier makes a
- * holder in its place.
+ * local prepared transaction in its place.
  *
  *-------------------------------------------------------------------------
  */
@@ -49,7 +49,7 @@
 static RaftGroup *preparing_in = NULL;
 
 /*
- * The locks that we need until others may finish the holder, but that it must not inherit.  They are
+ * The locks that we need until others may finish the local prepared transaction, but that it must not inherit.  They are
  * session locks, which an abort releases by itself.
  */
 static List *session_locks;
@@ -85,7 +85,7 @@ lock_for_session(LOCKTAG tag, LOCKMODE mode)
 
 /*
  * Releases the session locks after PREPARE TRANSACTION; a callback of TopTransactionContext.  No other
- * callback follows PostPrepare_Twophase(), before which LockGXact() says that the holder "is busy".
+ * callback follows PostPrepare_Twophase(), before which LockGXact() says that the local prepared transaction "is busy".
  * With synchronous_commit = remote_apply, that can be long after XACT_EVENT_PREPARE.
  */
 static void
@@ -128,7 +128,7 @@ check_as_postgres(const char *gid)
 	AtPrepare_RelationMap();
 }
 
-/* Refuses what a new holder would lack, or what has effects that no rollback undoes. */
+/* Refuses what a new local prepared transaction would lack, or what has effects that no rollback undoes. */
 static void
 check_restorable(void)
 {
@@ -221,7 +221,7 @@ encode(const char *gid)
 	raft_streaming_check();
 	entry = raft_chunks_commit_stream();
 	raft_assert(raft_chunks_size() == 0);
-	raft_twophase_encode_prepare(&entry->data, gid, raft_guards_flags() |
+	raft_twophase_encode_prepare(&entry->data, gid, raft_fallback_locks_flags() |
 								 (raft_changes_definitions() ? RAFT_IN_DOUBT_DDL : 0) |
 								 (has_new_files() ? RAFT_IN_DOUBT_FILES : 0));
 	(void) raft_commit_encode(entry, raft_catalog_changes());
@@ -234,12 +234,12 @@ encode(const char *gid)
 }
 
 /*
- * Turns the current transaction, which the applier has stored, into what a holder must be.  In
+ * Turns the current transaction, which the applier has stored, into what a local prepared transaction must be.  In
  * place of the commit locks, another lock keeps a Raft snapshot away until it is prepared.  They
  * cannot become session locks themselves: PostPrepare_Locks() expects none on the fast path.
  */
 static void
-become_holder(const char *gid, const List *locks)
+become_local_prepared(const char *gid, const List *locks)
 {
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if (!raft_in_doubt_delete(gid))
@@ -248,7 +248,7 @@ become_holder(const char *gid, const List *locks)
 	lock_for_session(raft_preparing_lock_tag(), RowExclusiveLock);
 	lock_for_session(raft_gid_lock_tag(gid), AccessExclusiveLock);
 	raft_held_locks_release_ordering(locks);
-	raft_injection_point("holder_preparing");
+	raft_injection_point("local_prepared_preparing");
 }
 
 void
@@ -278,7 +278,7 @@ raft_twophase_prepare(const char *gid)
 	committer = raft_fence_committer(group);
 	committer.kind = RAFT_PENDING_PREPARE;
 	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, 0, false);
-	become_holder(gid, locks);
+	become_local_prepared(gid, locks);
 }
 
 void
@@ -293,7 +293,7 @@ raft_twophase_prepare_end(const char *gid, bool is_prepared)
 	pg_atomic_write_u32(&raft_reserved_xids[raft_my_backend_slot()], InvalidTransactionId);
 	if (!is_prepared)
 		return;
-	pg_atomic_write_u32(&group->twophase->has_holders, true);
+	pg_atomic_write_u32(&group->twophase->has_local_prepared, true);
 	raft_drain_note_prepared(group, gid, true);
 	raft_set_last_commit_end(GetFlushRecPtr(NULL)); /* for synchronous standbys */
 	MemoryContextRegisterResetCallback(TopTransactionContext, &callback);

@@ -6,9 +6,9 @@
  * The utility handler only notes a statement.  It is executed when its transaction ends, which
  * follows at once, so that it passes through commit/commit.c like a COMMIT.
  *
- * COMMIT PREPARED is a pending commit with the xid of the holder.  So one commit record makes the
+ * COMMIT PREPARED is a pending commit with the xid of the local prepared transaction.  So one commit record makes the
  * changes visible, removes the rows of raft.in_doubt, and marks the entry as applied.  ROLLBACK
- * PREPARED, and the commit of a transaction without a holder, are left to the applier.
+ * PREPARED, and the commit of a transaction without a local prepared transaction, are left to the applier.
  *
  *-------------------------------------------------------------------------
  */
@@ -134,7 +134,7 @@ lock_for_after_ddl(const RaftInDoubt *row)
 }
 
 /*
- * Does what follows a commit with DDL or new files, and what the holder could not do in advance.
+ * Does what follows a commit with DDL or new files, and what the local prepared transaction could not do in advance.
  * It would have kept the only row of raft.defined locked.
  */
 static void
@@ -168,10 +168,10 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 	StringInfo	entry = makeStringInfo();
 	RaftIndex	index;
 
-	if (commits && TransactionIdIsValid(row->holder))
+	if (commits && TransactionIdIsValid(row->local_prepared))
 	{
-		committer.kind = RAFT_PENDING_HOLDER;
-		committer.transaction = raft_full_xid(row->holder);
+		committer.kind = RAFT_PENDING_LOCAL_PREPARED;
+		committer.transaction = raft_full_xid(row->local_prepared);
 		if (has_ddl)
 			lock_for_after_ddl(row);
 	}
@@ -189,10 +189,10 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 			ereport(ERROR, (errmsg("the group has skipped the entry of %s", name_of(noted))));
 		return;
 	}
-	raft_feed_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->holder, row->padding);
+	raft_failover_slot_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->local_prepared, row->padding);
 	FinishPreparedTransaction(row->gid, true);
-	raft_assert(TransactionIdDidCommit(row->holder));	/* the xid that the log has */
-	raft_injection_point("holder_committed");
+	raft_assert(TransactionIdDidCommit(row->local_prepared));	/* the xid that the log has */
+	raft_injection_point("local_prepared_committed");
 	if (has_ddl)
 		after_ddl(group, row, index);
 }
@@ -248,10 +248,10 @@ decide(const char *gid, bool commits)
 	is_serializable = commits && !row->is_original &&
 		(row->flags & RAFT_IN_DOUBT_SERIALIZABLE) != 0;
 	if (is_serializable)
-		raft_guards_before_serializable();
+		raft_fallback_locks_before_serializable();
 	propose_decision(group, row, commits, since);
 	if (is_serializable)
-		raft_guards_after_serializable(group);
+		raft_fallback_locks_after_serializable(group);
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 		raft_group_want_maintenance(group); /* an alignment may have been put off for it */
 	raft_drain_note_decided(group, gid);
@@ -295,7 +295,7 @@ raft_twophase_utility(const RaftUtility *call)
 
 	raft_twophase_check_upgrade((Node *) statement);
 	if (!IsA(statement, TransactionStmt))
-		raft_guards_before_statement(call->planned->utilityStmt);
+		raft_fallback_locks_before_statement(call->planned->utilityStmt);
 	else if (statement->kind == TRANS_STMT_PREPARE && IsTransactionState())
 		note(statement);
 	else if (raft_is_decision((Node *) statement) && raft_twophase_is_replicated())
@@ -312,7 +312,7 @@ raft_twophase_xact_event(XactEvent event)
 {
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
-		raft_guards_before_commit();
+		raft_fallback_locks_before_commit();
 		if (event == XACT_EVENT_PRE_PREPARE && !raft_is_applier())
 			raft_twophase_prepare(noted == NULL ? NULL : noted->gid);
 		else if (noted != NULL && noted->kind != TRANS_STMT_PREPARE)

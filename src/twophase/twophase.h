@@ -30,7 +30,7 @@ extern void raft_twophase_check_drop(Oid table);
 
 /*
  * The utility handler.  It notes the three statements of two-phase commit, and in a replicated
- * database keeps the last two from PostgreSQL.  Other statements may wait at a guard.
+ * database keeps the last two from PostgreSQL.  Other statements may wait at a fallback table lock.
  */
 extern void raft_twophase_utility(const RaftUtility *call);
 
@@ -42,6 +42,6 @@ extern void raft_twophase_xact_event(XactEvent event);
  * then renew its snapshot.  Raises ERROR 40001 instead if it might conflict with one under
  * SERIALIZABLE, and 55P03 for NOWAIT.  The arguments are those of ExecutorStart().
  */
-extern void raft_guards_before_query(QueryDesc *query, int eflags);
+extern void raft_fallback_locks_before_query(QueryDesc *query, int eflags);
 
 #endif							/* RAFT_TWOPHASE_H */

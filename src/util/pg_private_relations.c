@@ -90,10 +90,10 @@ raft_written_relations(void)
 void
 raft_drop_file_at_commit(RaftRelFile file)
 {
-	RelationData stand_in = {.rd_backend = RAFT_NO_BACKEND};
+	RelationData placeholder_role = {.rd_backend = RAFT_NO_BACKEND};
 
-	raft_rel_file(&stand_in) = file;
-	RelationDropStorage(&stand_in);
+	raft_rel_file(&placeholder_role) = file;
+	RelationDropStorage(&placeholder_role);
 }
 
 /*

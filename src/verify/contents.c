@@ -409,7 +409,7 @@ put_everything(ReturnSetInfo *result, RaftGroup *group, const State *state)
 	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".settings"));
 	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".databases"));
 	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".origins"));
-	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".feeds"));
+	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".failover_slots"));
 	put_described(result, state, OWN_TABLE(RAFT_SCHEMA ".in_doubt"));
 	foreach_ptr(Named, table, find_relations(TABLES))
 		put_rows(result, state, table);

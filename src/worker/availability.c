@@ -78,8 +78,8 @@
  */
 #define MULTIXACT_STOP_AGE	((MaxMultiXactId >> 1) - 3000000)
 
-/* The reason that we publish if raft_server_lacks_roles(). */
-#define LACKS_ROLES			"the server is cut off from the Raft group that replicates the roles"
+/* The reason that we publish if raft_server_is_missing_roles(). */
+#define WITHOUT_ROLES			"the server is cut off from the Raft group that replicates the roles"
 
 /*
  * Appends a probe (a periodic test of the postmaster or of a directory) to state->probes, and
@@ -368,7 +368,7 @@ refuses_logins(const RaftAvailability *state)
 static void
 count_check(RaftAvailability *state, bool has_trouble, bool is_leader)
 {
-	state->without_roles = raft_shared->roles_database != MyDatabaseId && raft_server_lacks_roles() ?
+	state->without_roles = raft_shared->roles_database != MyDatabaseId && raft_server_is_missing_roles() ?
 		state->without_roles + 1 : 0;
 	state->failed = has_trouble ? state->failed + 1 : 0;
 	state->passed = has_trouble ? 0 : state->passed + 1;
@@ -406,7 +406,7 @@ publish_reason(RaftNode *node, const char *reason)
 
 /*
  * Checks once whether this server could serve clients, and publishes the result.  A reason other than
- * LACKS_ROLES stays published for the time of the recovery.
+ * WITHOUT_ROLES stays published for the time of the recovery.
  */
 static void
 check(RaftNode *node, RaftAvailability *state)
@@ -419,8 +419,8 @@ check(RaftNode *node, RaftAvailability *state)
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
 	if (trouble != NULL)
 		publish_reason(node, trouble);
-	else if (published[0] == '\0' || strcmp(published, LACKS_ROLES) == 0 || state->passed >= state->recovery)
-		publish_reason(node, refuses_logins(state) ? LACKS_ROLES : NULL);
+	else if (published[0] == '\0' || strcmp(published, WITHOUT_ROLES) == 0 || state->passed >= state->recovery)
+		publish_reason(node, refuses_logins(state) ? WITHOUT_ROLES : NULL);
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
 	state->is_calm &= trouble == NULL && state->without_roles == 0;
 }

@@ -32,7 +32,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
-#include "worker/founders.h"
+#include "worker/initial_members.h"
 #include "worker/node.h"
 
 /* Maximum number of unanswered appends to a peer. */
@@ -92,7 +92,7 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 	strlcpy(row->name, stored->node, sizeof(row->name));
 	row->is_witness = stored->is_witness;
 	row->is_adopting = stored->adoption != RAFT_ADOPTION_NONE;
-	row->is_founder = stored->log_id == 0;
+	row->is_initial_member = stored->log_id == 0;
 	row->identity.node = stored->node_id;
 	row->identity.new_log_id = stored->log_id;
 	row->identity.kept_index = stored->kept_index;
@@ -185,7 +185,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		 */
 		if (applied.oldest_chunk == row->base.index + 1)
 			row->applied = row->base.index;
-		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
+		row->is_initial_member &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();
 		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
@@ -400,7 +400,7 @@ get_first_state(RaftGroup *group, RaftNodeOrigin *row)
 	char	   *source = NULL;
 	bool		is_source = false;
 
-	if (row->is_founder ? (source = raft_founders_await(group, &is_source)) == NULL :
+	if (row->is_initial_member ? (source = raft_initial_members_await(group, &is_source)) == NULL :
 		row->identity.new_log_id == 0 || row->base.index != 0)
 		return false;
 	raft_node_opening_log = false;

@@ -133,7 +133,8 @@ raft_node_end_if_removed(RaftNode *node)
 	raft_injection_point("removed");
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
-	raft_feed_hooks.drop_local_slots(); /* before we have an xid, for which the keeper might wait */
+	raft_failover_slot_hooks.drop_local_slots();	/* before we have an xid, for which the slot
+													 * sync worker might wait */
 	raft_node_row_set_removed();
 	raft_autostart_stop();
 	raft_group_stop_at_commit();

@@ -275,7 +275,7 @@ raft_node_watch_repair(RaftNode *node)
  * warning forever, we then only ask whether a switchover is possible.
  */
 static bool
-lacks_successor(const RaftNode *node)
+is_missing_successor(const RaftNode *node)
 {
 	const RaftGroupStatus *status = &node->status;
 	bool		has_candidates = false;
@@ -332,7 +332,7 @@ raft_node_watch_successors(RaftNode *node)
 {
 	RaftGroupStatus *status = &node->status;
 
-	if (!lacks_successor(node))
+	if (!is_missing_successor(node))
 		node->alone_since = 0;
 	else if (node->alone_since == 0)
 		node->alone_since = node->now;

@@ -13,7 +13,7 @@
  *		main group								each other group
  *		publishes its destination ------------>	waits until its peer there is ready
  *		drains once all may	<------------------	RAFT_MAY_DRAIN; drains while the main group does
- *		hands over once all may	<--------------	RAFT_MAY_HAND_OVER; keeps its clients held
+ *		hands over once all may	<--------------	RAFT_MAY_TRANSFER; keeps its clients held
  *		learns of its new leader ------------->	hands over
  *
  * In a failover, the other groups let the main group elect its leader first, and then campaign on that
@@ -103,7 +103,7 @@ follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitte
 	else
 	{
 		peer = raft_peer_on(&node->status, raft_server_of(&status, leadership.leader));
-		*permitted = RAFT_MAY_HAND_OVER;
+		*permitted = RAFT_MAY_TRANSFER;
 	}
 	return peer == NULL ? 0 : peer->id;
 }
@@ -463,13 +463,13 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 	if (server == 0 || permitted < RAFT_MAY_DRAIN)
 		end_drain(node);
 	else if (drain(node, peer))
-		readiness = RAFT_MAY_HAND_OVER;
+		readiness = RAFT_MAY_TRANSFER;
 	node->state_changed |= server != node->status.destination || readiness != node->status.readiness;
 	node->status.destination = server;
 	node->group->has_destination = server != 0;
 	node->group->is_destination_unable = server != 0 && permitted == RAFT_PEER_UNABLE;
 	node->status.readiness = readiness;
-	if (Min(readiness, permitted) == RAFT_MAY_HAND_OVER)
+	if (Min(readiness, permitted) == RAFT_MAY_TRANSFER)
 		begin_transfer(node, id);
 }
 
@@ -498,7 +498,7 @@ watch_builds(RaftNode *node, bool is_pending, RaftNodeId wanted)
  * this node just has to leave, a group that cannot come along does not keep the others here.
  */
 void
-raft_node_hand_over(RaftNode *node)
+raft_node_transfer_leadership(RaftNode *node)
 {
 	uint32		wanted = raft_transfer_wanted(node->group);
 	RaftGroup  *main_group = raft_main_group(node->group);
@@ -587,5 +587,5 @@ raft_node_resign(RaftNode *node)
 	while (node->successor != 0 && !raft_peer_is_flushed(node->peers, node->successor) &&
 		   raft_remaining_ms(deadline) != 0)
 		(void) raft_peers_wait(node->peers, raft_remaining_ms(deadline),
-							   raft_wait_event("RaftHandOver"));
+							   raft_wait_event("RaftTransferLeadership"));
 }

@@ -6,11 +6,11 @@
 # It may set the "rate" of transactions, and the most "rows" in one.
 
 settings="wal_level = logical
-raft_pg.replication_roles = 'feed'"
+raft_pg.replication_roles = 'cdc'"
 
-feed_sql()
+cdc_sql()
 {
-    owner PGUSER=feed psql -XAtq -c "$1"
+    owner PGUSER=cdc psql -XAtq -c "$1"
 }
 
 # pgbench exits when it has lost its connections.
@@ -47,7 +47,7 @@ await_consumer()
 # has_confirmed position
 has_confirmed()
 {
-    [ "$(feed_sql "SELECT confirmed_flush_lsn > '$1' FROM pg_replication_slots")" = t ]
+    [ "$(cdc_sql "SELECT confirmed_flush_lsn > '$1' FROM pg_replication_slots")" = t ]
 }
 
 # These three are for a program that runs as the function "consume".  It appends a line to the file "rows"
@@ -72,7 +72,7 @@ received()
 set_up()
 {
     owner_sql 'CREATE TABLE event (id bigserial PRIMARY KEY, note text)'
-    admin_sql "$leader" "CREATE ROLE feed LOGIN REPLICATION PASSWORD '$password' IN ROLE pg_read_all_data;
+    admin_sql "$leader" "CREATE ROLE cdc LOGIN REPLICATION PASSWORD '$password' IN ROLE pg_read_all_data;
         CREATE PUBLICATION everything FOR ALL TABLES"
     catch_up
     start_writers
@@ -97,7 +97,7 @@ before_failover()
 after_repair()
 {
     await_writes
-    wait_for confirmation has_confirmed "$(feed_sql 'SELECT pg_current_wal_lsn()')"
+    wait_for confirmation has_confirmed "$(cdc_sql 'SELECT pg_current_wal_lsn()')"
     [ "$leader" != "${only_node:-}" ] || switch_over
     await_consumer
 }

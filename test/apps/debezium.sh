@@ -32,7 +32,7 @@ create_consumer()
     start_haproxy /on-marked-down/d
     owner_sql "CREATE TABLE stock AS SELECT generate_series(1, $STOCK) AS id; ALTER TABLE stock ADD PRIMARY KEY (id);
         CREATE TABLE signals (id text PRIMARY KEY, type text NOT NULL, data text);
-        GRANT INSERT ON signals TO feed"
+        GRANT INSERT ON signals TO cdc"
     write debezium.properties <<END
 name=app
 connector.class=io.debezium.connector.postgresql.PostgresConnector
@@ -42,7 +42,7 @@ offset.storage.file.filename=offsets
 offset.flush.interval.ms=500
 database.hostname=$network.9
 database.port=$port
-database.user=feed
+database.user=cdc
 database.password=$password
 database.dbname=app
 plugin.name=pgoutput

@@ -8,7 +8,7 @@ packages='libpostgresql-jdbc-java default-jdk-headless'
 consume()
 {
     in_background consumer java -cp "/usr/share/java/postgresql.jar:$dir" Consumer \
-        "jdbc:postgresql://$address:$port/app?user=feed&password=$password" "$@"
+        "jdbc:postgresql://$address:$port/app?user=cdc&password=$password" "$@"
 }
 
 create_consumer()

@@ -7,12 +7,12 @@ version=v0.0.0-20251213150135-2e8d0df862c1
 go_minor=21
 at_least=50
 settings="wal_level = logical
-raft_pg.replication_roles = 'feed'
-raft_pg.relay_roles = 'feed'"
+raft_pg.replication_roles = 'cdc'
+raft_pg.relay_roles = 'cdc'"
 
 configure_server()
 {
-    echo 'host replication feed 127.0.0.0/8 scram-sha-256' >>"$1/pg_hba.conf"
+    echo 'host replication cdc 127.0.0.0/8 scram-sha-256' >>"$1/pg_hba.conf"
     [ "$major" -lt 17 ] || echo 'summarize_wal = on' >>"$1/postgresql.conf"
 }
 
@@ -20,13 +20,13 @@ configure_server()
 # log gets warnings, and after_restart looks for others there.
 prepare_database()
 {
-    admin_sql "$1" "CREATE ROLE feed LOGIN REPLICATION PASSWORD '$password'; GRANT ALL ON SCHEMA public TO feed;
-        ALTER ROLE feed SET client_min_messages = error"
+    admin_sql "$1" "CREATE ROLE cdc LOGIN REPLICATION PASSWORD '$password'; GRANT ALL ON SCHEMA public TO cdc;
+        ALTER ROLE cdc SET client_min_messages = error"
 }
 
 environment()
 {
-    echo "PGLOGREPL_TEST_CONN_STRING=host=$2 port=$port dbname=app user=feed password=$password replication=database"
+    echo "PGLOGREPL_TEST_CONN_STRING=host=$2 port=$port dbname=app user=cdc password=$password replication=database"
 }
 
 after_restart()

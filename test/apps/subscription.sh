@@ -13,7 +13,7 @@ create_consumer()
     admin_sql subscriber 'CREATE DATABASE app' postgres
     admin_sql subscriber 'CREATE TABLE event (id bigint, note text)'
     admin_sql subscriber "CREATE SUBSCRIPTION mirror
-        CONNECTION 'host=$hosts port=$port dbname=app user=feed password=$password' PUBLICATION everything"
+        CONNECTION 'host=$hosts port=$port dbname=app user=cdc password=$password' PUBLICATION everything"
 }
 
 stop_consumer()

@@ -8,7 +8,7 @@ allow_plugin wal2json
 consume()
 {
     in_background consumer /usr/bin/python3 consumer.py \
-        "host=$hosts port=$port dbname=app user=feed password=$password" "$@"
+        "host=$hosts port=$port dbname=app user=cdc password=$password" "$@"
 }
 
 create_consumer()

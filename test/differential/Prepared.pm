@@ -61,7 +61,7 @@ sub share_ddl
 }
 
 # Is this an error that the wider locks of a new leader may cause, or a wait that Trial::allowed_timeout() names?
-sub is_guarded
+sub has_fallback_lock
 {
 	my ($trial, $outcome) = @_;
 
@@ -101,7 +101,7 @@ sub end_block
 	my $got = Trial::ask($group, $sql);
 
 	if (   $got->{M} =~ $refusal
-		|| is_guarded($trial, $got)
+		|| has_fallback_lock($trial, $got)
 		|| $trial->{drain} && ($got->{D} // '') =~ $long_build)
 	{
 		$trial->diverge if $sql =~ /CONCURRENTLY|COMMIT; /;    # a part may have committed

@@ -18,7 +18,7 @@ use Checks;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftDrain;
-use RaftFeeds;
+use RaftLogical;
 use RaftIndexes;
 use RaftPreload;
 use Thresholds;
@@ -41,7 +41,7 @@ sub new
 {
 	my ($class, %options) = @_;
 	my $wal_level = $options{wal_level} // ($RaftCluster::is_logical ? 'logical' : 'replica');
-	my %settings  = $wal_level eq 'logical' ? RaftFeeds::settings() : ();
+	my %settings  = $wal_level eq 'logical' ? RaftLogical::settings() : ();
 
 	$settings{dynamic_library_path} =
 	  '$libdir:' . dirname(File::Spec->rel2abs(RaftPreload::compile_module('neighbor')))
@@ -192,7 +192,7 @@ sub insist
 }
 
 # Has this member yet to build an index?  With "only_keys", those that enforce nothing do not count.
-sub lacks_index
+sub is_missing_index
 {
 	my ($self, $name, %options) = @_;
 	my $keys = 'AND index IN (SELECT indexrelid FROM pg_index WHERE indisunique OR indisexclusion)';

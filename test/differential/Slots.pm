@@ -51,7 +51,7 @@ sub new
 
 	foreach my $name ('plain', $servers->leader)
 	{
-		$servers->admin($name)->value('CREATE ROLE feed LOGIN REPLICATION');
+		$servers->admin($name)->value('CREATE ROLE cdc LOGIN REPLICATION');
 		Checks::roles($servers);
 		$self->ask($name, q{SELECT pg_create_logical_replication_slot('fuzzer', 'test_decoding')});
 	}
@@ -78,7 +78,7 @@ sub ask
 	delete $self->{sessions} if ($self->{election} // 0) != $self->{servers}{elections};
 	$self->{election} = $self->{servers}{elections};
 	my $session = $self->{sessions}{$name} //= $self->{servers}
-	  ->client($name, user => 'feed', ordinary => 1, options => $Servers::fixed_settings);
+	  ->client($name, user => 'cdc', ordinary => 1, options => $Servers::fixed_settings);
 	my $result = $session->query($sql);
 	my $error  = $result->{error} ? $result->{error}{M} : $result->{lost} && 'no answer';
 

@@ -147,7 +147,7 @@ sub would_wait
 
 	return 1
 	  if ($trial->in_transaction || Prepared::undecided($trial))
-	  && $servers->lacks_index($servers->leader);
+	  && $servers->is_missing_index($servers->leader);
 
 	# The copy has the OIDs of its template.
 	return $servers->admin('plain')->value(

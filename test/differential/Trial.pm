@@ -203,7 +203,7 @@ sub compare
 
 	# A new leader may not finish an index before the decision.
 	Checks::indexes($self->{servers})
-	  if !$self->{taken_over} || !$self->{servers}->lacks_index($self->{servers}->leader);
+	  if !$self->{taken_over} || !$self->{servers}->is_missing_index($self->{servers}->leader);
 	Checks::rows($self->{servers}, $self->{only_group});
 	$self->{sequences}->compare if $self->compare_sequences;
 
@@ -402,7 +402,7 @@ sub try_meanwhile
 	my $got =
 	  $try->($group, $by_a_row || $self->{taken_over} || $self->{allowed_timeout} ? 100 : 60_000);
 
-	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::is_guarded($self, $got);
+	return undef if $got->{C} eq '55P03' && $by_a_row || Prepared::has_fallback_lock($self, $got);
 	return $self->same_outcome($expected, $got);
 }
 
@@ -419,7 +419,7 @@ sub allowed_timeout
 	my $is_ddl  = $sql =~ /\b(ALTER|CLUSTER|CREATE|DROP|REFRESH|REINDEX|TRUNCATE|LOCK|ANALYZE)\b/;
 
 	return 0 if !$self->{has_slow_indexes} || !$is_open;
-	return 0 if !$self->{servers}->lacks_index($self->{servers}->leader, only_keys => !$is_ddl);
+	return 0 if !$self->{servers}->is_missing_index($self->{servers}->leader, only_keys => !$is_ddl);
 	return $is_ddl ? qr/is built on this node|lock timeout/ : qr/is built on this node/;
 }
 

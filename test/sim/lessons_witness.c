@@ -77,7 +77,7 @@ witness_survives_any_loss(Sim *sim)
 
 /* While it was absent, entries that it lacks were dropped.  It continues without a snapshot. */
 static void
-witness_begins_anew(Sim *sim)
+witness_restarts_log(Sim *sim)
 {
 	RaftNodeId	witness = 3;
 
@@ -107,6 +107,6 @@ witness_begins_anew(Sim *sim)
 const SimTest lesson_witness_tests[] = {
 	{"witness_brings_last_entries", "lesson", 0, 0, witness_brings_last_entries},
 	{"witness_survives_any_loss", "lesson", 0, 0, witness_survives_any_loss},
-	{"witness_begins_anew", "lesson", 0, 0, witness_begins_anew},
+	{"witness_restarts_log", "lesson", 0, 0, witness_restarts_log},
 	{0}
 };

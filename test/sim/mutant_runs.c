@@ -68,7 +68,7 @@ static const Mutant mutants[] = {
 	HOST(READ_AT_FOLLOWER, 100, "any node answers reads from what it has applied"),
 	HOST(CLOCK_FIRST, 3000, "reads the clock before it takes a request, and then pauses"),
 	HOST(CONTEXT_REUSED, 3000, "a new read waits for the answer to an earlier one"),
-	HOST(FORWARDED_ANEW, 1000, "passes a command of unknown outcome to the next leader"),
+	HOST(FORWARDED_AGAIN, 1000, "passes a command of unknown outcome to the next leader"),
 	HOST(FAILED_EARLY, 100, "reports a timeout as a failure"),
 	HOST(RETRY_TWICE, 100, "applies a retried command again"),
 	HOST(ANSWERS_CROSSED, 1000, "takes any entry at the expected index for its own"),
@@ -90,7 +90,7 @@ static const Mutant mutants[] = {
 	ORDER(GROUP_SPLIT, 30000, "applies a commit group one entry after the other"),
 	ORDER(GROUP_UNFINISHED, 30000, "releases a commit group before all of it is committed"),
 	ORDER(AHEAD_IGNORED, 30000, "applies what a session has committed ahead of others"),
-	ORDER(HOLDER_UNFLUSHED, 10000, "a holder is visible before its commit is flushed"),
+	ORDER(LOCAL_PREPARED_UNFLUSHED, 10000, "a local prepared transaction is visible before its commit is flushed"),
 };
 
 _Static_assert(lengthof(mutants) == (size_t) HOST_MUTANT_COUNT - 1, "every mutant is looked for");

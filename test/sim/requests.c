@@ -275,7 +275,7 @@ requests_wake(Sim *sim, Node *node, const SimEvent *event)
 	if (request->state == REQUEST_ASKS)
 		ask(sim, node);
 	else if (request->state == REQUEST_FORWARDED &&
-			 (request->term == node->status.term || HOST_MUTANT(FORWARDED_ANEW)))
+			 (request->term == node->status.term || HOST_MUTANT(FORWARDED_AGAIN)))
 	{
 		request->term = node->status.term;
 		forward(sim, node, request);

@@ -78,20 +78,20 @@ sub older_group_calls
 	like(
 		$answer->{M},
 		qr/has not proved that it is a member/,
-		'a group that is being formed refuses a namesake of a founder that expects another log');
+		'a group that is being formed refuses a namesake of an initial member that expects another log');
 	return;
 }
 
-sub one_member_is_created_anew
+sub one_member_is_created_again
 {
 	my $met = $cluster->wait_for('a', 'SELECT log_id FROM raft.peers');
 
 	is($cluster->value('a', 'SELECT count(*) FROM raft.peers'),
-		1, 'a founder records the log of another one that it has met');
-	$cluster->create_anew('b');
+		1, 'an initial member records the log of another one that it has met');
+	$cluster->create_again('b');
 	$cluster->start_groups('b');
 	$cluster->eventually(
-		'a founder accepts the new log of one that was created anew before the group was formed',
+		'an initial member accepts the new log of one that was created anew before the group was formed',
 		sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met });
 	return;
 }
@@ -101,7 +101,7 @@ sub group_is_formed
 	$cluster->proxy->command('heal', 'c', 'a');
 	$cluster->start_groups('c');
 	my $leader = $cluster->wait_leader;
-	ok($leader, 'a leader is elected once all three founders have met');
+	ok($leader, 'a leader is elected once all three initial members have met');
 	isnt($leader, 'b', 'the first leader is a node that can hear all others');
 	$cluster->set_apply;
 	ok($cluster->wait_same_state, 'a newly formed group takes commands');
@@ -119,7 +119,7 @@ sub group_is_formed
 			"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"
 		),
 		0,
-		'a founder has no record of one that has never connected to it');
+		'an initial member has no record of one that has never connected to it');
 	is( $cluster->value(
 			'a', q{SELECT string_agg(kind, ' ' ORDER BY index) FROM raft.log
 			WHERE kind NOT IN ('no-op', 'transaction')}),
@@ -138,7 +138,7 @@ sub group_is_formed
 sub one_member_loses_its_log
 {
 	$cluster->node('c')->start;
-	$cluster->create_anew('c');
+	$cluster->create_again('c');
 	$cluster->proxy->heal_all;
 	$cluster->start_groups('c');
 	ok($cluster->wait_state('c', reason => qr/group was formed with another log of node "c"/),
@@ -158,7 +158,7 @@ sub one_member_loses_its_log
 
 one_member_is_down();
 older_group_calls();
-one_member_is_created_anew();
+one_member_is_created_again();
 group_is_formed();
 one_member_loses_its_log();
 

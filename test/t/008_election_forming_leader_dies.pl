@@ -44,7 +44,7 @@ ok($points{$first}->kill_server('name_logs'),
 $points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
 $cluster->eventually(
-	'the other founders wait for a first leader that has died',
+	'the other initial members wait for a first leader that has died',
 	sub {
 		2 == grep { ($cluster->state($_)->{reason} // '') =~ /being formed: node "$first" / }
 		  @others;

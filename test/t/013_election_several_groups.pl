@@ -167,7 +167,7 @@ my $together = 'one server is to lead all groups';
 
 # --- a second group, whose first leader is on another server ---
 
-my ($founder) = $cluster->others($first);
+my ($initial) = $cluster->others($first);
 my $members = JSON::XS->new->encode(
 	{   map { $alias{$_} => $cluster->conninfo($_) =~ s/dbname=postgres/dbname=billing/r }
 		  qw(a b c) });
@@ -177,7 +177,7 @@ foreach my $name ($cluster->names)
 	$cluster->node($name)->safe_psql('template1', 'CREATE DATABASE billing');
 	$cluster->node($name)->safe_psql('billing',
 			'CREATE EXTENSION raft_pg;'
-		  . ($name eq $founder ? 'CREATE TABLE invoice AS SELECT 1 AS id;' : '')
+		  . ($name eq $initial ? 'CREATE TABLE invoice AS SELECT 1 AS id;' : '')
 		  . "SELECT raft_start('$alias{$name}', '$members')");
 }
 my $leader = common_leader();

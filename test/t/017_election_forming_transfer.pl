@@ -26,7 +26,7 @@ my $members = sprintf '{"a": "%s", "b": "%s"}', $cluster->conninfo('a'), $peer->
 $client->run('SELECT ' . $cluster->start_call('a', $members));
 my $group = $client->value('SELECT group_id FROM raft.node');
 $peer->accept_login;
-$peer->answer_founder('b', $group, $node->pg_version->major);
+$peer->answer_initial_member('b', $group, $node->pg_version->major);
 my $log    = $peer->accept_stream->{log};
 my $answer = RaftFrame::open_stream(
 	$stream,

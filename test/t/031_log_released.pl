@@ -58,7 +58,7 @@ sub effects
 	my $rest = $node->safe_psql(
 		'postgres',
 		q{SELECT rolname, rolcanlogin, rolconnlimit, rolconfig, pg_has_role(oid, 'shop', 'MEMBER') FROM pg_roles;
-		SELECT * FROM totals; SELECT name, value FROM raft.settings; SELECT name, plugin FROM raft.feeds;
+		SELECT * FROM totals; SELECT name, value FROM raft.settings; SELECT name, plugin FROM raft.failover_slots;
 		SELECT request_id, sqlstate FROM raft.requests; SELECT apply_function FROM raft.applied;
 		SELECT table_name FROM raft.tables; SELECT gid, owner FROM pg_prepared_xacts});
 

@@ -67,7 +67,7 @@ $peer->accept_login;
 check_moments('a query to a member');
 
 # Once b has said that it is empty, a founds the group.
-$peer->answer_founder(
+$peer->answer_initial_member(
 	'b',
 	$client->value('SELECT group_id FROM raft.node'),
 	$node->pg_version->major);

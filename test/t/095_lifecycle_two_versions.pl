@@ -25,7 +25,7 @@ if ($old != $new)
 	$cluster->create_state;
 	$cluster->start_groups;
 	$cluster->eventually(
-		'founders of two major versions say why they form no group',
+		'initial members of two major versions say why they form no group',
 		sub {
 			($cluster->state('a')->{reason} // '') =~ /"b" has PostgreSQL $new, and this node $old/
 			  && ($cluster->state('b')->{reason} // '') =~

@@ -79,7 +79,7 @@ ok($load->wait_progress($progress),              'clients continue after members
 
 # --- one is away while the others are replaced ---
 
-$cluster->create_anew($_) foreach qw(a b);
+$cluster->create_again($_) foreach qw(a b);
 $cluster->node('d')->stop;
 ok($load->wait_progress($progress), 'one node is away; clients continue');
 $cluster->set_names(qw(e f));

@@ -84,10 +84,10 @@ ok($cluster->waits($_, qr/^waiting for node "c", which cannot be reached: .*refu
 	"$_ waits for the third server")
   foreach qw(a b);
 is(run('a', 'SHOW transaction_read_only'),
-	'on', 'a server that waits for the other founders is read-only');
+	'on', 'a server that waits for the other initial members is read-only');
 $cluster->start_again('c');
 ok( $cluster->waits('a', qr/node "c", which has another "raft_pg.node" or other "raft_pg.members"/),
-	'a founder waits while another has different members');
+	'an initial member waits while another has different members');
 is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has another/g),
 	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
@@ -166,7 +166,7 @@ foreach my $role (qw(plain copier reader))
 	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},
 		'42501', 'a role that lacks a privilege of the members is refused')
 	  or diag("$role: $_")
-	  foreach q{standing('a')}, $admit;
+	  foreach q{node_status('a')}, $admit;
 }
 like(
 	$cluster->client($leader, user => 'raft')->query("SELECT raft.$admit")->{error}{M},
@@ -251,7 +251,7 @@ ok($cluster->wait_members(qw(a b d)) && rows('d') == 2, 'an empty server replace
 is(run($_, $locale), $adopted, "$_ has the encoding and locale of the adopted database")
   foreach qw(a d);
 
-# --- a founder whose list is corrected to a list of one, which grows ---
+# --- an initial member whose list is corrected to a list of one, which grows ---
 
 $cluster->empty(qw(a b d));
 $cluster->start_again('a');
@@ -259,7 +259,7 @@ $cluster->waits('a', qr/^waiting for/);
 run('a', 'SELECT raft_start()');
 $cluster->configure([qw(a b)], members => $cluster->list('a'));
 ok($cluster->wait_members('a'),
-	'a founder starts anew with a corrected list, here as a group of one');
+	'an initial member starts anew with a corrected list, here as a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'a group of one grows with raft_pg.members');

@@ -45,10 +45,10 @@ my $opening = start_held('c', 'opening');
 ok($opening->wait_reached('opening'), 'a server that is emptied during the formation founds again');
 $_->clear('name_logs') foreach @naming[ 0, 1 ];
 ok( $cluster->on_leader('CREATE TABLE item AS SELECT 1 AS id', qw(a b)),
-	'a group is formed although a founder was emptied during the formation');
+	'a group is formed although an initial member was emptied during the formation');
 $opening->clear('opening');
-ok($cluster->wait_members(@abc), 'a founder that was emptied during the formation joins the group');
-cmp_ok($cluster->id('c'), '>', 3, 'a founder that was emptied during the formation gets a new id');
+ok($cluster->wait_members(@abc), 'an initial member that was emptied during the formation joins the group');
+cmp_ok($cluster->id('c'), '>', 3, 'an initial member that was emptied during the formation gets a new id');
 
 # --- the combinations ---
 

@@ -41,7 +41,7 @@ sub interrupt
 $cluster->start_again(qw(b c));
 interrupt('a', $_) foreach qw(starter_acted opening);
 $cluster->start_again('a');
-ok($cluster->wait_members(@abc), 'a founder crashes before and after it has become a node');
+ok($cluster->wait_members(@abc), 'an initial member crashes before and after it has become a node');
 $cluster->define('CREATE TABLE item AS SELECT 1 AS id');
 
 $cluster->make_leader('a');
@@ -75,9 +75,9 @@ $cluster->make_leader('b');    # its log still has the first configuration, with
 (my $joining = RaftInjection->new($cluster, 'd'))->set('iteration', 'wait');
 run('d', "SELECT raft_join('d', '$place@{[ $cluster->node('b')->port ]}', kind => 'witness')");
 $joining->wait_reached('iteration');
-is(run('d', q{SELECT state FROM raft.standing('d')}),
+is(run('d', q{SELECT state FROM raft.node_status('d')}),
 	'formed',
-	'a node that has joined does not take itself for a founder, whose log may be discarded');
+	'a node that has joined does not take itself for an initial member, whose log may be discarded');
 $joining->clear('iteration');
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};

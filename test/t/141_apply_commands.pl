@@ -48,7 +48,7 @@ $cluster->eventually(
 	sub { apply_error($slow) =~ /apply_command/ });
 cmp_ok($cluster->state($slow)->{applied_index},
 	'<', $index, 'a node with a broken apply function waits at the command');
-$cluster->mend_apply($slow);
+$cluster->fix_apply($slow);
 ok($cluster->wait_same_state, 'a node applies the command once its apply function works again');
 is(apply_error($slow), '', "a node's apply error disappears with its cause");
 

@@ -165,18 +165,18 @@ recovers('that node catches up once the slot is dropped');
 
 my $slots = 'SELECT count(*) FROM pg_replication_slots';
 
-$cluster->define('CREATE ROLE feed LOGIN REPLICATION; ' . grow('event'));
-set('replication_roles', 'feed', $cluster->names);
+$cluster->define('CREATE ROLE cdc LOGIN REPLICATION; ' . grow('event'));
+set('replication_roles', 'cdc', $cluster->names);
 overflow(grow('event'));
 is( error(
-		$leader, q{SELECT pg_create_logical_replication_slot('late', 'pgoutput')}, user => 'feed'),
+		$leader, q{SELECT pg_create_logical_replication_slot('late', 'pgoutput')}, user => 'cdc'),
 	'',
 	'the group creates a slot while its followers are stuck');
 run($leader, $_) foreach grow('event'), 'TRUNCATE event';
 recovers('a slot that the group creates meanwhile does not stop the followers');
 $cluster->becomes(\@followers, $slots, 1,
 	'followers that were stuck get the slot that was created meanwhile');
-error($leader, q{SELECT pg_drop_replication_slot('late')}, user => 'feed');
+error($leader, q{SELECT pg_drop_replication_slot('late')}, user => 'cdc');
 $cluster->becomes(\@followers, $slots, 0, 'followers that were stuck drop a slot with the leader');
 
 # --- the followers' logs are full, too ---

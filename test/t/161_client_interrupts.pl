@@ -170,7 +170,7 @@ foreach my $stage (qw(committed applied))
 
 $cluster->break_apply('a');
 $answer = interrupted('none', 'timeout', unstopped => 1);
-$cluster->mend_apply('a');
+$cluster->fix_apply('a');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
 like(
 	$answer->{error}{D} // '',
@@ -197,7 +197,7 @@ like(
 	$slow->answer->{error}{M},
 	qr/is committed/,
 	'a session reports its command as committed even after the group has stopped');
-$cluster->mend_apply('a');
+$cluster->fix_apply('a');
 $cluster->start_groups('a');
 is(count_of('slow'), 1, 'a committed command is applied after the next start of the group');
 

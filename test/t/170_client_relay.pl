@@ -74,7 +74,7 @@ my $long       = 'a role whose name has all of the sixty-three bytes that fit in
 $cluster->define(
 	qq{CREATE ROLE apps; CREATE ROLE app LOGIN IN ROLE apps; CREATE ROLE "$long" LOGIN IN ROLE apps;
 	CREATE ROLE safe LOGIN PASSWORD 'pass' IN ROLE apps; CREATE ROLE reader LOGIN;
-	CREATE ROLE feed LOGIN REPLICATION IN ROLE apps;
+	CREATE ROLE cdc LOGIN REPLICATION IN ROLE apps;
 	ALTER ROLE app SET work_mem = '7MB'; CREATE TABLE item (id int, body text);
 	GRANT ALL ON item TO apps; GRANT CREATE ON SCHEMA public TO apps});
 
@@ -111,9 +111,9 @@ is($cluster->runs_on($client), $leader, 'a follower relays a member of a listed 
 is($client->value(q{INSERT INTO item VALUES (1) RETURNING id}), 1, 'a relayed session can write');
 is($cluster->runs_on(relayed(user => 'reader')), $follower, 'other roles reach the node itself');
 is($cluster->runs_on(relayed(user => undef)),    $follower, 'superusers are not relayed');
-is($cluster->runs_on(relayed(user => 'feed', replication => 'database')),
+is($cluster->runs_on(relayed(user => 'cdc', replication => 'database')),
 	$follower, 'replication connections of an unlisted role are not relayed');
-is($cluster->runs_on(relayed(user => 'feed', application_name => 'raft_pg: x -> y')),
+is($cluster->runs_on(relayed(user => 'cdc', application_name => 'raft_pg: x -> y')),
 	$follower, 'the connections of members are not relayed');
 is($cluster->runs_on(relayed(options => $_)),
 	$follower, "clients with the option $_ are not relayed")
@@ -205,9 +205,9 @@ foreach my $case (
 	$cluster->define($undo);
 }
 $cluster->define(
-	q{ALTER ROLE feed SET default_text_search_config = 'missing';
-	ALTER ROLE feed SET role = 'reader'});
-my $warned = RaftClient->begin($cluster->node($follower), user => 'feed');
+	q{ALTER ROLE cdc SET default_text_search_config = 'missing';
+	ALTER ROLE cdc SET role = 'reader'});
+my $warned = RaftClient->begin($cluster->node($follower), user => 'cdc');
 $warned->{notices} = [];
 like(join('', @{ $warned->finish->{notices} }),
 	qr/C42501\0/, "the leader's warnings at login reach a relayed client");

@@ -150,17 +150,17 @@ sub missed
 	  @ids;
 }
 
-$decoder->run(q{SELECT pg_create_logical_replication_slot('feed', 'test_decoding')});
+$decoder->run(q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
 is( missed(
 		$decoder,
-		q{SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL) WHERE data ~ ':%d$'},
+		q{SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data ~ ':%d$'},
 		1 .. 30),
 	0,
 	'a slot can read a transaction as soon as its COMMIT has returned');
 
-my $sender = $cluster->client($leader, replication => 'database', application_name => 'feed');
-my $sent   = q{SELECT sent_lsn IS NULL FROM pg_stat_replication WHERE application_name = 'feed'};
-$sender->send_query('START_REPLICATION SLOT feed LOGICAL 0/0');
+my $sender = $cluster->client($leader, replication => 'database', application_name => 'cdc');
+my $sent   = q{SELECT sent_lsn IS NULL FROM pg_stat_replication WHERE application_name = 'cdc'};
+$sender->send_query('START_REPLICATION SLOT cdc LOGICAL 0/0');
 $cluster->becomes($leader, $sent, 'f', 'a superuser sees a WAL sender with its LSNs');
 is(ask($leader, 'monitor', $sent), 't', 'a listed role sees a WAL sender without its LSNs');
 $sender->close;

@@ -121,7 +121,7 @@ $cluster->propose($leader, 'with a broken function');
 $cluster->eventually('an applier fails again and again',
 	sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 });
 few($other, $of_error, 6, 'the repeated failure of an applier is logged only a few times');
-$cluster->mend_apply($other);
+$cluster->fix_apply($other);
 ok($cluster->wait_same_state,                 'an applier that has failed repeatedly continues');
 ok(lines($other, qr/LOG: .*applier resumed/), 'the server log says that the applier has resumed');
 

@@ -245,9 +245,9 @@ SKIP:
 {
 	skip 'slots cannot ask for failover', 1 if run($leader, 'SHOW server_version_num') < 170000;
 	run($leader,
-		q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput', failover => true)});
-	reports("postgres $leader failover slot feed", 'a slot that asks for failover is reported');
-	run($leader, q{SELECT pg_drop_replication_slot('feed')});
+		q{SELECT pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)});
+	reports("postgres $leader failover slot cdc", 'a slot that asks for failover is reported');
+	run($leader, q{SELECT pg_drop_replication_slot('cdc')});
 }
 
 # --- a second group ---

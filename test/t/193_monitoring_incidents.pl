@@ -106,7 +106,7 @@ end_unless_extra();
 
 # --- a forgotten slot ---
 
-$cluster->create_slot('feed');
+$cluster->create_slot('cdc');
 $cluster->insert(1 .. 300);
 $cluster->wait_until(
 	'the slot to lag',
@@ -116,9 +116,9 @@ $cluster->wait_until(
 			q{SELECT pg_switch_wal(); CHECKPOINT; SELECT wal_status FROM pg_replication_slots}) =~
 		  /extended/;
 	});
-finds($ahead, qr/\|$leader\|warning\|lagging slot\|feed\|/, 'a forgotten slot is found');
+finds($ahead, qr/\|$leader\|warning\|lagging slot\|cdc\|/, 'a forgotten slot is found');
 is((perform('A slot was forgotten', 'the node of the finding' => $leader))[0],
-	'feed|raft_pg|postgres', "the manual's query shows a forgotten slot as one of the group");
+	'cdc|raft_pg|postgres', "the manual's query shows a forgotten slot as one of the group");
 $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all servers');
 
 # --- a lost majority ---

@@ -176,7 +176,7 @@ sub drop_slot
 	sql($_, app => "SELECT pg_drop_replication_slot('$slot')") foreach @_;
 	return;
 }
-sub drop_feed { return $cluster->as_consumer("SELECT pg_drop_replication_slot('$_[0]')"); }
+sub drop_slot { return $cluster->as_consumer("SELECT pg_drop_replication_slot('$_[0]')"); }
 
 my @plants = (
 	{   problem => 'missing preload',
@@ -424,7 +424,7 @@ my @plants = (
 		remedy => q{Let the slot's consumer catch up, and remove any cause that the detail names.},
 		follow => sub { $cluster->changes(get => $_[0]{object}) },
 		repeat => 1,
-		clean  => sub { drop_feed('live') } },
+		clean  => sub { drop_slot('live') } },
 	{   problem => 'lost slot',
 		plant   => sub {
 			$cluster->create_slot('dead');
@@ -433,7 +433,7 @@ my @plants = (
 		},
 		shows  => 'app a lost slot dead',
 		remedy => 'Drop it, and let its consumer copy all rows again.',
-		follow => sub { drop_feed($_[0]{object}) } },
+		follow => sub { drop_slot($_[0]{object}) } },
 	{   problem => 'stalled subscription',
 		plant   => sub {
 			$publisher = RaftPublisher->new($cluster);

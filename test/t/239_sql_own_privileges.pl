@@ -92,7 +92,7 @@ my %has_data = (
 	(map { $_ => 1 } qw(pg_stat_raft_processes pg_stat_progress_raft_snapshot)),
 	map { $_ => 0 }
 	  qw(applied configuration confirmations cross_group_changes databases deferred_unlinks defined
-	  feeds installed leaders members node origins peers roles settings skips tables
+	  failover_slots installed leaders members node origins peers roles settings skips tables
 	  pg_stat_raft_replication pg_stat_raft_sessions raft_history));
 my $relations = $cluster->client($leader)->query(
 	q{SELECT relname, c.oid::regclass, nullif(reltoastrelid, 0)::regclass, relkind FROM pg_class c

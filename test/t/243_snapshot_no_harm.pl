@@ -47,7 +47,7 @@ foreach (
 	my ($standing, $sql) = @$_;
 
 	$other->query("BEGIN; $sql");
-	is($other->value(q{SELECT state FROM raft.standing('a')}),
+	is($other->value(q{SELECT state FROM raft.node_status('a')}),
 		$standing, "a new database counts as \"$standing\" after $sql");
 	$other->query('ROLLBACK');
 }

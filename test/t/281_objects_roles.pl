@@ -195,7 +195,7 @@ my ($follower) = $cluster->others($leader);
 
 is_same('a new group begins with the roles of its source');
 is(sql('c', q{SELECT to_regrole('only_c')}),
-	'only_c', 'the other founders of a group keep their own roles');
+	'only_c', 'the other initial members of a group keep their own roles');
 
 # --- statements ---
 
@@ -378,7 +378,7 @@ replicates(
 	'DDL can use roles that only the leader has',
 	user => 'own_admin');
 is(sql($follower, q{SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = 'own_admin'}),
-	'f|', 'a stand-in for a local role cannot log in');
+	'f|', 'a placeholder role for a local role cannot log in');
 is( sql($leader,
 		q{SELECT object FROM raft_check() WHERE problem = 'local role' AND object ~ '^own'}),
 	'own_admin',
@@ -417,7 +417,7 @@ $cluster->wait_until("$leader to lead",
 sql($leader, 'GRANT pg_monitor TO helper');
 catch_up();
 is(sql('d', 'SELECT current_user', user => 'helper'),
-	'helper', "a server's own administrator is not locked out by its stand-in");
+	'helper', "a server's own administrator is not locked out by its placeholder role");
 sql($leader, 'ALTER ROLE helper LOGIN');
 sql('d',     "$local CREATE ROLE only_d");
 

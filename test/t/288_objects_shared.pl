@@ -204,7 +204,7 @@ while_held(
 		execute('postgres', 'REVOKE SET ON PARAMETER jit FROM giver CASCADE; DROP ROLE giver, taker');
 		catch_up($follower, 'postgres');
 	});
-all_show(without('(giver|taker)'), 'a stand-in disappears although it is the grantor of another one');
+all_show(without('(giver|taker)'), 'a placeholder role disappears although it is the grantor of another one');
 
 # --- a change costs what it changes ---
 
@@ -289,7 +289,7 @@ $cluster->locally($leader, 'ALTER ROLE solo RENAME TO apart');
 execute('postgres', 'CREATE ROLE solo');
 catch_up($follower, 'postgres');
 is(ask($follower, 'postgres', q{SELECT pg_has_role('u3', 'solo', 'member')}),
-	'f', 'a new role does not take over the stand-in of a local role that has had its name');
+	'f', 'a new role does not take over the placeholder role of a local role that has had its name');
 execute('postgres', 'REVOKE apart FROM u3; DROP ROLE solo');
 $cluster->locally($_, 'DROP ROLE IF EXISTS lone, alone, solo_local1, apart')
   foreach grep { catch_up($_, 'postgres') } $cluster->names;

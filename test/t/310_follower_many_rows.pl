@@ -168,12 +168,12 @@ $app    = $cluster->client($leader, user => 'app');
 check_replacements('logical');
 
 my ($follower) = $cluster->others($leader);
-$cluster->value($follower, q{SELECT pg_create_logical_replication_slot('feed', 'test_decoding')});
+$cluster->value($follower, q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
 after("INSERT INTO city VALUES (1); DROP TABLE country; $table; TRUNCATE country, tag; $load",
 	'SELECT 1');
 is( $cluster->value(
 		$follower, q{SELECT string_agg(substring(data FROM '(?:country|city)[^:]*: \w+'), '; ')
-		FROM pg_logical_slot_get_changes('feed', NULL, NULL)}),
+		FROM pg_logical_slot_get_changes('cdc', NULL, NULL)}),
 	'country, public.tag: TRUNCATE; country: INSERT; country: INSERT; city: INSERT',
 	'rows that are sent first for the sake of an index are still decoded after their TRUNCATE');
 

@@ -278,10 +278,10 @@ sub count_transactions
 
 cmp_ok(count_transactions('batched'),
 	'<', 20, 'without a logical slot, a follower applies transactions in batches');
-on_follower(q{SELECT pg_create_logical_replication_slot('feed', 'test_decoding')});
+on_follower(q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
 is(count_transactions('single'),
 	20, 'with a logical slot, a follower applies each transaction by itself');
-on_follower(q{SELECT pg_drop_replication_slot('feed')});
+on_follower(q{SELECT pg_drop_replication_slot('cdc')});
 
 # --- a bad index, and the end of the database ---
 

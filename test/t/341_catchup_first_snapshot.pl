@@ -40,7 +40,7 @@ my $own_oids =
 my $own_files =
   q{SELECT pg_relation_filenode('raft.log'), pg_relation_filenode('raft.node'), node, members FROM raft.node};
 
-# --- founders ---
+# --- initial members ---
 
 create_extension('a', 0);
 create_extension('b', 7);
@@ -50,12 +50,12 @@ run('b',
 	q{SELECT 1 / pg_relation_size(reltoastrelid) FROM pg_class WHERE oid = 'raft.node'::regclass});
 my $files   = run('b', $own_files);
 my $session = $cluster->client('b');
-isnt(run('b', $own_oids), run('a', $own_oids), 'the founders have different OIDs');
+isnt(run('b', $own_oids), run('a', $own_oids), 'the initial members have different OIDs');
 run('a', 'SELECT ' . $cluster->start_call('a', $members));
 my $leader = $cluster->wait_leader;
 $cluster->catch_up;
 is(RaftCatalogs::difference($cluster), '', 'the group has formed with equal catalogs');
-is(run('b', $own_files), $files, 'a founder keeps the files and the toasted row of its own tables');
+is(run('b', $own_files), $files, 'an initial member keeps the files and the toasted row of its own tables');
 ok($session->query('SELECT 1')->{lost}, 'a session that knew the old OIDs was ended');
 
 # --- a node with objects of its own joins ---

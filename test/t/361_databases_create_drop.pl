@@ -157,7 +157,7 @@ like(app($leader, "DROP DATABASE $quoted"),
 $cluster->outcome($leader, q{ROLLBACK PREPARED 'open'}, dbname => $odd);
 my @consumers =
   map { $cluster->client($_, dbname => $odd, replication => 'database') } $follower, $third;
-$_->value('CREATE_REPLICATION_SLOT feed TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT')
+$_->value('CREATE_REPLICATION_SLOT cdc TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT')
   foreach @consumers;
 is(app($follower, "DROP DATABASE $quoted"),
 	'ok', 'a database is dropped through a relay, although followers have active slots in it');

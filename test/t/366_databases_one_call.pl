@@ -78,14 +78,14 @@ $cluster->on_leader(
 # The other servers ask to join "shop" before the leader has begun its group.
 my $first    = $cluster->wait_leader;
 my $founding = RaftInjection->new($cluster, $first);
-my $founder  = $cluster->client($first);
+my $initial  = $cluster->client($first);
 
 $founding->set('database_node_started', 'wait');
-$founder->send_query('CREATE DATABASE shop OWNER dev');
+$initial->send_query('CREATE DATABASE shop OWNER dev');
 $cluster->node(($cluster->others($first))[0])
   ->wait_for_log(qr/"shop" cannot start yet.*not running/);
 $founding->clear('database_node_started');
-$founder->answer;
+$initial->answer;
 unlike(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node($first)->logfile),
 	qr/ERROR: +Raft is not running/,

@@ -14,8 +14,8 @@ use Test::More;
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 	settings => {
-		shared_preload_libraries  => 'raft_pg, resident',
-		dynamic_library_path      => '$libdir:' . dirname(RaftPreload::compile_module('resident')),
+		shared_preload_libraries  => 'raft_pg, primary_only',
+		dynamic_library_path      => '$libdir:' . dirname(RaftPreload::compile_module('primary_only')),
 		max_prepared_transactions => 2,
 		wal_level                 => 'logical',
 		'raft_pg.replication_roles' => 'consumer',
@@ -23,7 +23,7 @@ my $cluster = RaftDatabases->new(
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my %stop     = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
-my $resident = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
+my $primary_only = q{FROM pg_stat_activity WHERE backend_type = 'primary_only'};
 my $swap     = 'ALTER DATABASE shop RENAME TO x; ALTER DATABASE spare RENAME TO shop;
 	ALTER DATABASE x RENAME TO spare';
 
@@ -46,7 +46,7 @@ sub origins
 	  $cluster->names;
 }
 
-# Waits until the worker of resident.c is in this database.  Each question has its own connection,
+# Waits until the worker of primary_only.c is in this database.  Each question has its own connection,
 # without which PostgreSQL 15's postmaster can overlook that a worker is to be restarted.
 sub resides_in
 {
@@ -55,7 +55,7 @@ sub resides_in
 	return $cluster->wait_until(
 		"a worker in $database",
 		sub {
-			($cluster->value($name, "SELECT datname $resident", timeout => 20) // '') eq $database;
+			($cluster->value($name, "SELECT datname $primary_only", timeout => 20) // '') eq $database;
 		});
 }
 
@@ -122,20 +122,20 @@ is( origins('shop'),
 	"a transaction that has rolled back its rename can undo another session's");
 
 $cluster->value(
-	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	$leader, q{SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')},
 	user   => 'consumer',
 	dbname => 'shop');
-$cluster->node($follower)->append_conf('postgresql.conf', 'resident.database = shop');
+$cluster->node($follower)->append_conf('postgresql.conf', 'primary_only.database = shop');
 $cluster->node($follower)->reload;
-$cluster->wait_for($follower, q{SELECT current_setting('resident.database', true)});
-$cluster->value($follower, "SELECT pg_terminate_backend(pid) $resident");
+$cluster->wait_for($follower, q{SELECT current_setting('primary_only.database', true)});
+$cluster->value($follower, "SELECT pg_terminate_backend(pid) $primary_only");
 resides_in($follower, 'shop');
 my $reader   = $cluster->client($follower, user   => 'owner', dbname => 'shop', ordinary => 1);
 my $proposer = $cluster->client($follower, dbname => 'shop');
 my %writers =
   map { $_ => $cluster->client($follower, dbname => 'shop', ordinary => 1) }
   q{SELECT setval('counter', 7)}, q{SELECT pg_logical_emit_message(true, 'lost', '')},
-  q{SELECT pg_logical_emit_message(false, 'lost', '')}, q{SELECT pg_drop_replication_slot('feed')},
+  q{SELECT pg_logical_emit_message(false, 'lost', '')}, q{SELECT pg_drop_replication_slot('cdc')},
   q{COMMIT PREPARED 'p'};
 my $exact = $cluster->client($follower, user => 'owner', dbname => 'shop', ordinary => 1);
 $exact->run('SET raft_pg.linearizable_reads = on', 'SELECT FROM item');
@@ -152,7 +152,7 @@ is($reader->value('SELECT min(origin) FROM item'),
 	'shop', "a follower's reader keeps its session through a rename, as on a standby");
 $cluster->becomes(
 	[ $cluster->names ],
-	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'feed'},
+	q{SELECT database FROM pg_replication_slots WHERE slot_name = 'cdc'},
 	'spare', 'a slot stays with its database');
 like(RaftDatabases::describe($proposer->query(q{SELECT raft_propose('lost')})),
 	qr/^57P01.*renamed/,
@@ -173,7 +173,7 @@ like(
 	"a session of a database that has lost its name is ended before $_") foreach sort keys %writers;
 ok(resides_in($leader, 'shop'),
 	"another extension's worker begins in the database that has its name now");
-$cluster->value($leader, "SELECT pg_terminate_backend(pid) $resident");
+$cluster->value($leader, "SELECT pg_terminate_backend(pid) $primary_only");
 
 my $odd = qq{It's a "b"};
 is(owner($leader, q{ALTER DATABASE spare RENAME TO "It's a ""b"""}, dbname => 'office'),
@@ -183,7 +183,7 @@ is(owner($leader, q{ALTER DATABASE "It's a ""b""" RENAME TO spare}, dbname => 't
 	'ok', 'a session of a database that is not replicated can rename one that is');
 origins('spare');
 $cluster->becomes([$leader],
-	q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare' AND c::text !~ 'resident'},
+	q{SELECT count(*) FROM raft_check() c WHERE c::text ~ 'shop|spare' AND c::text !~ 'primary_only'},
 	0, 'raft_check() has no complaint about renamed databases');
 
 # --- the leadership moves during the transaction ---

@@ -60,7 +60,7 @@ owner(
 	dbname => 'model');
 owner("$request; UPDATE item SET name = 'first' WHERE id = 1", dbname => 'model');
 $cluster->value(
-	$leader, q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')},
+	$leader, q{SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')},
 	user   => 'consumer',
 	dbname => 'model');
 value_in('model',
@@ -121,7 +121,7 @@ is( join(
 		' ',
 		map {
 			value_in($_,
-				'SELECT (SELECT count(*) FROM raft.feeds) + (SELECT count(*) FROM raft.origins)')
+				'SELECT (SELECT count(*) FROM raft.failover_slots) + (SELECT count(*) FROM raft.origins)')
 		} qw(model staging)),
 	'2 0',
 	"a copy has neither the template's slot nor the progress of its origin");

@@ -110,11 +110,11 @@ sub inject
 my @statements = (
 	[   'PREPARE TRANSACTION',
 		qw(absent prepared),
-		qw(committing committed commit_is_next holder_preparing) ],
-	[ 'COMMIT PREPARED', qw(prepared committed), qw(commit_is_next holder_committed) ],
+		qw(committing committed commit_is_next local_prepared_preparing) ],
+	[ 'COMMIT PREPARED', qw(prepared committed), qw(commit_is_next local_prepared_committed) ],
 	[   'ROLLBACK PREPARED',
 		qw(prepared absent),
-		qw(holder_released committing committed commit_is_next) ]);
+		qw(local_prepared_released committing committed commit_is_next) ]);
 
 retry("BEGIN; INSERT INTO apart VALUES (0); PREPARE TRANSACTION '0'", '');
 foreach (@statements)
@@ -130,7 +130,7 @@ foreach (@statements)
 	{
 		my ($role, $point, $fault) = @$case;
 
-		$id += $id % 2 if $point eq 'holder_committed';    # so that the transaction has DDL
+		$id += $id % 2 if $point eq 'local_prepared_committed';    # so that the transaction has DDL
 		my $client = begin_for($statement);
 		my $name   = "$statement, $fault of the $role at $point";
 
@@ -145,14 +145,14 @@ foreach (@statements)
 			  || $point eq 'commit_pending' ? $before : "$before|$after",
 			"$name: all nodes agree with what the client was told");
 		like(everywhere('TABLE raft.defined'), qr/^\d+$/, "$name: all nodes know the last DDL")
-		  if $point eq 'holder_committed';
+		  if $point eq 'local_prepared_committed';
 		like($code, qr/^08/, "$name: a transaction manager would retry")
 		  if $answer->{error} && ($statement =~ /PREPARED/ || $point ne 'commit_pending');
 	}
 }
 
 # A former leader rolls back its holders, and the next one makes its own.
-foreach my $point (qw(holder_released holder_applied holder_restored))
+foreach my $point (qw(local_prepared_released local_prepared_applied local_prepared_restored))
 {
 	foreach my $fault (qw(crash error fatal))
 	{
@@ -160,7 +160,7 @@ foreach my $point (qw(holder_released holder_applied holder_restored))
 		my ($next) = $cluster->others($leader);
 		my $admin = $cluster->client($leader);
 
-		inject($point eq 'holder_released' ? $leader : $next,
+		inject($point eq 'local_prepared_released' ? $leader : $next,
 			$point, $fault, sub { $admin->send_query("SELECT raft_transfer_leadership('$next')") });
 		$admin->answer;
 		check('prepared', "a transaction survives a change of leader with $fault at $point");

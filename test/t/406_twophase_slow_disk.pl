@@ -56,12 +56,12 @@ is($errors, '', 'eight clients prepare and decide transactions on a slow disk');
 
 my $late = $cluster->client($leader, user => 'joe');
 
-$points->set('holder_preparing', 'wait ' . $late->value('SELECT pg_backend_pid()'));
+$points->set('local_prepared_preparing', 'wait ' . $late->value('SELECT pg_backend_pid()'));
 $late->send_query("BEGIN; INSERT INTO item VALUES (0); PREPARE TRANSACTION 'late'");
-$points->wait_reached('holder_preparing');
+$points->wait_reached('local_prepared_preparing');
 round() foreach 1 .. 2;
 is($errors, '', 'a session that does not come to its flush does not stop the others');
-$points->clear('holder_preparing');
+$points->clear('local_prepared_preparing');
 is(RaftClient::code_of($late->answer),
 	'', 'a session that was late for its flush prepares its transaction');
 

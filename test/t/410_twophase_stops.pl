@@ -111,7 +111,7 @@ is(briefly('INSERT INTO keyless VALUES (0)'),
 	'', 'a prepared transaction keeps no lock for the build of an index');
 
 my ($writer, $locker, $rival) = map { session() } 1 .. 3;
-my $at_guards = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
+my $at_fallback_locks = q{SELECT count(*) FROM pg_locks WHERE locktype = 'object' AND NOT granted};
 my $waiting   = q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'};
 
 $writer->send_query('INSERT INTO account VALUES (-1)');
@@ -127,7 +127,7 @@ await(
 $locker->send_query('INSERT INTO account VALUES (-2); COMMIT');
 await_valid($_) foreach qw(account_pkey slow_gate_idx);
 $cluster->wait_until('the writers',
-	sub { $writer->is_answered || $cluster->value($leader, $at_guards) == 2 });
+	sub { $writer->is_answered || $cluster->value($leader, $at_fallback_locks) == 2 });
 ok(!$rival->is_answered,
 	'no session gets the advisory lock of a prepared transaction when a key is built');
 

@@ -313,7 +313,7 @@ extern void membership_truncate(RaftCore *core, RaftIndex from);
 extern RaftOp writes_start(RaftCore *core, RaftIndex truncate_from,
 						   RaftWriteSource source, uint32_t skip, uint32_t n_entries);
 extern void writes_persist_hard_state(RaftCore *core);
-extern void writes_begin_anew(RaftCore *core);
+extern void writes_begin_again(RaftCore *core);
 extern void writes_truncated(RaftCore *core, RaftIndex from);
 extern void writes_durable(RaftCore *core, RaftOp op);
 extern RaftTime writes_stuck_at(const RaftCore *core);
@@ -414,7 +414,7 @@ extern bool witness_is_self(const RaftCore *core);
 extern void witness_was_asked(RaftCore *core, bool granted);
 extern bool witness_may_campaign(const RaftCore *core);
 extern void witness_release(RaftCore *core, RaftIndex dropped);
-extern void witness_hand_over(RaftCore *core);
+extern void witness_transfer_leadership(RaftCore *core);
 
 /* --- lease.c --- */
 extern void lease_boot(RaftCore *core, RaftTime lease_length);

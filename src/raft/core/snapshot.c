@@ -58,7 +58,7 @@ snapshot_compacted(RaftCore *core, RaftIndex upto)
 
 /* Drops all entries, and a configuration that was not committed. */
 static void
-begin_anew(RaftCore *core, const RaftSnapshot *snapshot)
+restart_log(RaftCore *core, const RaftSnapshot *snapshot)
 {
 	raft_assert(core, core->role != RAFT_LEADER);	/* a leader's log has all committed entries */
 	if (core->role != RAFT_FOLLOWER)
@@ -70,7 +70,7 @@ begin_anew(RaftCore *core, const RaftSnapshot *snapshot)
 	core->commit = core->visible = core->applied = core->trail.last;
 	core->stuck = false;
 	core->blocked = false;
-	writes_begin_anew(core);
+	writes_begin_again(core);
 }
 
 /*
@@ -96,5 +96,5 @@ snapshot_installed(RaftCore *core, const RaftSnapshot *snapshot)
 	if (trail_term_at(&core->trail, snapshot->index) == snapshot->term)
 		core->commit = snapshot->index;
 	else
-		begin_anew(core, snapshot);
+		restart_log(core, snapshot);
 }

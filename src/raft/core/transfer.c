@@ -246,7 +246,7 @@ start_if_due(RaftCore *core)
 			convert_to(core, RAFT_FOLLOWER, core->term, 0);
 	}
 	else if (witness_is_self(core))
-		witness_hand_over(core);
+		witness_transfer_leadership(core);
 	else
 		next = find_preferred(core);
 	if (next != NULL && core->settings.drains && !witness_is_self(core) &&

@@ -98,7 +98,7 @@ witness_release(RaftCore *core, RaftIndex dropped)
  * again and again.  For the same reason, health counts only at the first attempt.
  */
 void
-witness_hand_over(RaftCore *core)
+witness_transfer_leadership(RaftCore *core)
 {
 	RaftNodeId	ready[RAFT_MAX_MEMBERS];
 	uint32_t	n = 0;

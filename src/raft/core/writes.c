@@ -89,7 +89,7 @@ writes_start(RaftCore *core, RaftIndex truncate_from, RaftWriteSource source,
  * nothing has to wait for this write: if it is lost, the next start does the same again.
  */
 void
-writes_begin_anew(RaftCore *core)
+writes_begin_again(RaftCore *core)
 {
 	core->durable = core->trail.last;
 	for (uint32_t i = 0; i < core->n_pending; i++)

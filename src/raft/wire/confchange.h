@@ -25,7 +25,7 @@
 
 /*
  * The ids of a configuration's members differ modulo this number, and none is a multiple of it.  So four bits
- * of a position are enough to say which member has decoded an event, with 0 for any (feed/plugin.c).
+ * of a position are enough to say which member has decoded an event, with 0 for any (logical/slots/plugin.c).
  */
 #define RAFT_ID_MODULUS		(RAFT_MAX_MEMBERS + 1)
 

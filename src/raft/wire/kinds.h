@@ -32,7 +32,7 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_RELEASE = 14,	/* the logs need not keep older chunks any longer */
 	RAFT_ENTRY_PREPARE = 15,	/* changes of shared objects by a transaction of another group */
 	RAFT_ENTRY_FINISH = 16,		/* commits or discards these changes */
-	RAFT_ENTRY_FEED = 17,		/* creates, advances or drops a logical slot of the group */
+	RAFT_ENTRY_FAILOVER_SLOT = 17,	/* creates, advances or drops a logical failover slot */
 	RAFT_ENTRY_PADDING = 18,	/* has no effect; the next transaction's events use its positions */
 	RAFT_ENTRY_MESSAGE = 19		/* a message for logical decoding that is not transactional */
 } RaftHostEntryKind;

@@ -44,7 +44,7 @@ raft_entry_kind_name(uint8_t kind)
 		[RAFT_ENTRY_RELEASE] = "release",
 		[RAFT_ENTRY_PREPARE] = "prepare",
 		[RAFT_ENTRY_FINISH] = "finish",
-		[RAFT_ENTRY_FEED] = "feed",
+		[RAFT_ENTRY_FAILOVER_SLOT] = "failover-slot",
 		[RAFT_ENTRY_PADDING] = "padding",
 		[RAFT_ENTRY_MESSAGE] = "message"
 	};

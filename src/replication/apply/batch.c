@@ -242,8 +242,8 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 		events = run->events;
 	else
 		raft_divergence_mark(); /* each node executes a command with its own plans */
-	raft_feed_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(),
-						 n == 1 ? run->padding : 0);
+	raft_failover_slot_hooks.mark(run->batch->first, run->applied.index, events, GetTopTransactionId(),
+								  n == 1 ? run->padding : 0);
 }
 
 /*

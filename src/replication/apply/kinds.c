@@ -159,7 +159,7 @@ static const RaftKind kinds[] = {
 
 static const RaftKind unknown = {0, NULL, refuse_unknown, NULL};
 
-RaftFeedHooks raft_feed_hooks;
+RaftFailoverSlotHooks raft_failover_slot_hooks;
 
 const RaftKind *
 raft_kind_find(uint8 kind)
@@ -169,6 +169,6 @@ raft_kind_find(uint8 kind)
 			!(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
 			return &kinds[i];
 	if (kind == RAFT_ENTRY_MESSAGE)
-		return raft_feed_hooks.message_kind;
-	return kind == RAFT_ENTRY_FEED ? raft_feed_hooks.kind : &unknown;
+		return raft_failover_slot_hooks.message_kind;
+	return kind == RAFT_ENTRY_FAILOVER_SLOT ? raft_failover_slot_hooks.kind : &unknown;
 }

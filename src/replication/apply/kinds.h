@@ -76,19 +76,19 @@ typedef struct RaftKind
 /* Returns the callbacks for this kind of entry.  For an unknown kind, "execute" raises an ERROR. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
-/* How the lower layers reach src/feed, whose feed.h describes these.  hooks.c sets them. */
-typedef struct RaftFeedHooks
+/* How the lower layers reach src/logical, whose slots.h describes these.  hooks.c sets them. */
+typedef struct RaftFailoverSlotHooks
 {
 	const RaftKind *kind;
 	const RaftKind *message_kind;
 	void		(*mark) (RaftIndex first, RaftIndex last, RaftEventsKind events, TransactionId xid,
 						 uint32 padding);
-	void		(*check_keeper) (RaftGroup *group);
+	void		(*check_slot_sync) (RaftGroup *group);
 	void		(*drop_local_slots) (void);
 	bool		(*database_has_consumer) (Oid database);
-} RaftFeedHooks;
+} RaftFailoverSlotHooks;
 
-extern RaftFeedHooks raft_feed_hooks;
+extern RaftFailoverSlotHooks raft_failover_slot_hooks;
 
 /* --- batch.c --- */
 

@@ -180,7 +180,7 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 				raft_alignment_apply(&alignment, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ROLES:
-			case RAFT_SEGMENT_STAND_INS:
+			case RAFT_SEGMENT_PLACEHOLDER_ROLES:
 				raft_roles_apply(raft_records_decode(segment.data, segment.size));
 				break;
 			case RAFT_SEGMENT_INDEX_SETTINGS:

@@ -6,7 +6,7 @@
  * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the
  * ids that users see do not go back after a failover (xids.h).  That of
  * pg_get_publication_tables() hides the extension's tables.  Those of pg_is_in_recovery() and the
- * like are in src/standby, and those for replication slots and messages in src/feed.
+ * like are in src/standby, and those for replication slots and messages in src/logical.
  *
  * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -59,7 +59,7 @@ typedef enum Purpose
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
-	FOR_ORIGINS = FOR_STANDBY,	/* likewise; see feed/origins.c */
+	FOR_ORIGINS = FOR_STANDBY,	/* likewise; see logical/subscriptions/origins.c */
 	FOR_TWO_PHASE = FOR_STANDBY /* likewise; see twophase/listing.c */
 } Purpose;
 

@@ -453,11 +453,11 @@ raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
 /*
  * Appends a segment that describes the roles to which new rows of pg_shdepend refer, but
  * only those roles that are not replicated and so may exist on this server alone.  A node that
- * lacks such a role creates a "stand-in": a role of the same name that cannot log in.  Appends
+ * lacks such a role creates a "placeholder role": a role of the same name that cannot log in.  Appends
  * nothing if there are no such roles.
  */
 static void
-send_stand_ins(StringInfo out, const RaftChanges *changes)
+send_placeholder_roles(StringInfo out, const RaftChanges *changes)
 {
 	List	   *roles = NIL;
 	StringInfo	data;
@@ -472,9 +472,9 @@ send_stand_ins(StringInfo out, const RaftChanges *changes)
 	}
 	list_sort(roles, list_oid_cmp);
 	list_deduplicate_oid(roles);
-	data = raft_records_encode(raft_roles_stand_ins(roles));
+	data = raft_records_encode(raft_roles_placeholders(roles));
 	if (data->len > 0)
-		raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
+		raft_segment_append(out, RAFT_SEGMENT_PLACEHOLDER_ROLES, data->data, data->len);
 }
 
 /* Appends the record for an inserted catalog row, and that for the kept items of its ACL, if any. */
@@ -511,7 +511,7 @@ send_rows(Output *output, const RaftChanges *changes, bool are_new)
 }
 
 /*
- * Appends any stand-ins for roles, and then the old rows, the new rows and the end record.  Returns
+ * Appends any placeholder roles for roles, and then the old rows, the new rows and the end record.  Returns
  * the last segment, which the caller must end.  Detoasting needs an active snapshot.
  */
 static Output
@@ -519,7 +519,7 @@ send_changes(RaftStream *stream, const RaftChanges *changes)
 {
 	Output		output;
 
-	send_stand_ins(&stream->data, changes);
+	send_placeholder_roles(&stream->data, changes);
 	output = begin_output(stream);
 	send_rows(&output, changes, false);
 	send_rows(&output, changes, true);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * subscription_hooks.h
- *	  The callbacks by which lower layers reach feed/subscriptions.c.  hooks.c sets them.
+ *	  The callbacks by which lower layers reach logical/subscriptions/subscriptions.c.  hooks.c sets them.
  *
  *-------------------------------------------------------------------------
  */

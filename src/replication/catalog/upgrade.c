@@ -111,7 +111,7 @@ raft_upgrade_confirm(bool is_upgraded)
 {
 	RaftApplied applied;
 
-	raft_in_doubt_hooks->release_holders(); /* we are about to lock all tables */
+	raft_in_doubt_hooks->release_local_prepared();	/* we are about to lock all tables */
 
 	/*
 	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create

@@ -67,15 +67,18 @@ typedef struct RaftInDoubtHooks
 	 */
 	bool		(*has_locks_in) (Oid database);
 
-	/* Rolls back the holders of a node that does not run.  Their transactions stay prepared. */
-	void		(*release_holders) (void);
+	/*
+	 * Rolls back the local prepared transactions of a node that does not run.  Their transactions
+	 * stay prepared.
+	 */
+	void		(*release_local_prepared) (void);
 
 	/* Does the same, and deletes the transactions here, each with a WARNING. */
 	void		(*discard) (void);
 
 	/*
-	 * Rolls back the holders and the local prepared transactions of a database that is to be
-	 * dropped.
+	 * Rolls back the local prepared transactions and the local prepared transactions of a database
+	 * that is to be dropped.
 	 */
 	void		(*roll_back_all) (void);
 } RaftInDoubtHooks;

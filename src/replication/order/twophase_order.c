@@ -15,7 +15,7 @@
  * Returns whether the write fence accepts a statement.  A transaction to be prepared is judged as
  * at COMMIT, but is never exempt from a raised fence.  A decision is valid only if the fence has
  * stayed lifted since its session looked up the transaction, which may otherwise be decided
- * already, or have another holder.
+ * already, or have another local prepared transaction.
  */
 static RaftVerdict
 judge(const RaftCommitOrder *order, const RaftCommitter *committer)
@@ -39,9 +39,12 @@ raft_twophase_order_begin(RaftCommitOrder *order, uint32_t session, const RaftCo
 	if (verdict != RAFT_VERDICT_ACCEPTED)
 		return verdict;
 
-	/* Only a transaction to be prepared has locks to lose, and only a holder is to commit. */
+	/*
+	 * Only a transaction to be prepared has locks to lose, and only a local prepared transaction
+	 * is to commit.
+	 */
 	raft_pending_add(order, session, kind == RAFT_PENDING_PREPARE ? committer->transaction : 0,
-					 kind == RAFT_PENDING_HOLDER ? committer->transaction : 0);
+					 kind == RAFT_PENDING_LOCAL_PREPARED ? committer->transaction : 0);
 	order->pending[session].twophase.kind = kind;
 	return verdict;
 }
@@ -55,12 +58,12 @@ raft_twophase_order_is_pending(const RaftCommitOrder *order)
 	return false;
 }
 
-/* --- committing a holder --- */
+/* --- committing a local prepared transaction --- */
 
 bool
 raft_twophase_order_may_share(const RaftCommitOrder *order, uint32_t session)
 {
-	return order->pending[session].twophase.kind == RAFT_PENDING_HOLDER &&
+	return order->pending[session].twophase.kind == RAFT_PENDING_LOCAL_PREPARED &&
 		(order->committing == RAFT_NEXT_NONE ||
 		 order->pending[order->committing].twophase.is_sharing);
 }
@@ -152,7 +155,7 @@ raft_twophase_order_finish(RaftCommitOrder *order, uint32_t session)
 		return;
 	}
 
-	/* Once a session has made its holder, no lock keeps a Raft snapshot away. */
+	/* Once a session has made its local prepared transaction, no lock keeps a Raft snapshot away. */
 	raft_order_assert(pending->logged_xid == 0 &&
 					  (raft_twophase_order_is_applied(order, session) ||
 					   pending->state == RAFT_PENDING_COVERED));
@@ -164,7 +167,7 @@ raft_twophase_order_withdraw(RaftCommitOrder *order, uint32_t session, bool has_
 {
 	RaftPendingCommit *pending = &order->pending[session];
 
-	/* Nothing is left to execute, but the applier may have to make a holder. */
+	/* Nothing is left to execute, but the applier may have to make a local prepared transaction. */
 	if (raft_twophase_order_is_applied(order, session))
 	{
 		raft_fence_raise(order);

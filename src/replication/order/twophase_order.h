@@ -4,8 +4,8 @@
  *	  What the statements of two-phase commit add to the commit order.  A reader of COMMIT can skip
  *	  this file.
  *
- * These statements are pending commits, too.  A "holder" is the leader's own prepared transaction
- * for one that the group has prepared (src/twophase).  Holders can be rolled back while the write
+ * These statements are pending commits, too.  A "local prepared transaction" is the leader's own prepared transaction
+ * for one that the group has prepared (src/twophase).  Local prepared transactions can be rolled back while the write
  * fence is raised, and are made again before it is lifted.  So no such statement passes a raised
  * fence, and the fence is not lifted while one of them is pending.
  *
@@ -23,24 +23,24 @@
 /*
  * Registers a pending commit of any kind but RAFT_PENDING_COMMIT, if the write fence accepts it.
  *
- * For RAFT_PENDING_HOLDER and RAFT_PENDING_DECISION, committer->since is RaftCommitOrder.raises
+ * For RAFT_PENDING_LOCAL_PREPARED and RAFT_PENDING_DECISION, committer->since is RaftCommitOrder.raises
  * from before the session looked up the prepared transaction, and committer->transaction is the xid
- * of the holder, if any.
+ * of the local prepared transaction, if any.
  */
 extern RaftVerdict raft_twophase_order_begin(RaftCommitOrder *order, uint32_t session,
 											 const RaftCommitter *committer);
 
 /*
- * Grants the right to commit a holder, and returns true, if the session is next in the commit order
+ * Grants the right to commit a local prepared transaction, and returns true, if the session is next in the commit order
  * and raft_twophase_order_may_share() holds.
  *
- * Sessions that commit holders share that right, and so share their flushes.
+ * Sessions that commit local prepared transactions share that right, and so share their flushes.
  * FinishPreparedTransaction() flushes before it makes anything visible, so recovery ends in a state
  * that contains all that were visible.
  */
 extern bool raft_twophase_order_try_commit(RaftCommitOrder *order, uint32_t session);
 
-/* Returns true if the session is to commit a holder, and no other kind is committing. */
+/* Returns true if the session is to commit a local prepared transaction, and no other kind is committing. */
 extern bool raft_twophase_order_may_share(const RaftCommitOrder *order, uint32_t session);
 
 /*

@@ -42,7 +42,7 @@ typedef struct Applying
 	bool		by_name;		/* true if this server's keys mean nothing to the group yet */
 	const char *member_role;	/* name of the role as which the other members connect to this
 								 * node; NULL if unknown, or if all records are
-								 * RAFT_RECORD_STAND_IN */
+								 * RAFT_RECORD_PLACEHOLDER_ROLE */
 } Applying;
 
 /* Returns the records in the list that have the given kind. */
@@ -57,7 +57,7 @@ of_kind(const List *records, RaftRecordKind kind)
 /*
  * Returns true if the list contains a RAFT_RECORD_ROLE, a drop or a rename of a role.  Such
  * records come only from the one group on the sender's server that replicates its roles.  Any
- * other group sends only the properties of its database, and RAFT_RECORD_STAND_IN records for
+ * other group sends only the properties of its database, and RAFT_RECORD_PLACEHOLDER_ROLE records for
  * creating missing roles.
  */
 static bool
@@ -207,15 +207,15 @@ drop_roles(const Applying *applying, const List *records)
 	}
 }
 
-/* Returns true if the records have a stand-in with the key of this role. */
+/* Returns true if the records have a placeholder role with the key of this role. */
 static bool
-has_stand_in(const List *records, Oid role)
+has_placeholder_role(const List *records, Oid role)
 {
 	const char *key = raft_role_key(role, NULL);
 
 	foreach_ptr(const RaftRecord, record, records)
 	{
-		if (record->kind == RAFT_RECORD_STAND_IN && strcmp(record->value, key) == 0)
+		if (record->kind == RAFT_RECORD_PLACEHOLDER_ROLE && strcmp(record->value, key) == 0)
 			return true;
 	}
 	return false;
@@ -224,7 +224,7 @@ has_stand_in(const List *records, Oid role)
 /*
  * Gives each role the name that the record with its key has, so that it keeps its objects in all
  * databases.  The names differ if a Raft snapshot has skipped a rename, or if the role was created
- * as a stand-in.
+ * as a placeholder role.
  *
  * If a role of the group has that name but another key, the group has renamed or dropped it.  Unless
  * a later record has its key, we drop it.  A local role of that name is left to apply_role(), unless
@@ -254,7 +254,7 @@ match_names(const Applying *applying, const List *records)
 			raft_store_role_name(other, free_name(name));
 			displaced = lappend_oid(displaced, other);
 		}
-		else if (OidIsValid(other) && other != role && has_stand_in(records, other))
+		else if (OidIsValid(other) && other != role && has_placeholder_role(records, other))
 			move_aside(other, name);
 		if (OidIsValid(role) && other != role)
 			rename_role(applying,
@@ -383,22 +383,22 @@ apply_role(const Applying *applying, RaftRecord *record)
  * RAFT_NO_ROLE are never created.  Returns true if a role was created.
  */
 static bool
-create_stand_in(const RaftRecord *record)
+create_placeholder_role(const RaftRecord *record)
 {
-	RaftRecord *stand_in = raft_record_make(RAFT_RECORD_STAND_IN, record->name, record->value);
+	RaftRecord *placeholder_role = raft_record_make(RAFT_RECORD_PLACEHOLDER_ROLE, record->name, record->value);
 
 	if (record->name[0] == '\0' || IsReservedName(record->name) ||
 		OidIsValid(raft_role_find_or_reserve(record->value)))
 		return false;
-	stand_in->name = free_name(record->name);
+	placeholder_role->name = free_name(record->name);
 	for (const char *option = record->options; *option != '\0'; option++)
-		raft_record_set(stand_in, (RaftRecordOption) *option, *option != RAFT_OPTION_LOGIN);
-	raft_store_role(InvalidOid, stand_in);
+		raft_record_set(placeholder_role, (RaftRecordOption) *option, *option != RAFT_OPTION_LOGIN);
+	raft_store_role(InvalidOid, placeholder_role);
 	return true;
 }
 
 /*
- * Creates or updates the roles in the records of kinds RAFT_RECORD_ROLE and RAFT_RECORD_STAND_IN.
+ * Creates or updates the roles in the records of kinds RAFT_RECORD_ROLE and RAFT_RECORD_PLACEHOLDER_ROLE.
  * For the latter kind, and for both unless applying->governs, only missing roles are created.
  * Memberships, settings and the like are stored in a second pass, since they can refer to other
  * new roles.
@@ -413,11 +413,11 @@ apply_roles(const Applying *applying, const List *records)
 		MemoryContext context;
 		bool		is_taken;
 
-		if (record->kind != RAFT_RECORD_ROLE && record->kind != RAFT_RECORD_STAND_IN)
+		if (record->kind != RAFT_RECORD_ROLE && record->kind != RAFT_RECORD_PLACEHOLDER_ROLE)
 			continue;
 		context = raft_context_enter("raft_pg role");
 		is_taken = record->kind == RAFT_RECORD_ROLE && applying->governs ?
-			apply_role(applying, record) : create_stand_in(record);
+			apply_role(applying, record) : create_placeholder_role(record);
 		raft_context_leave(context);
 		if (is_taken)
 			taken = lappend(taken, record);

@@ -215,7 +215,7 @@ raft_cross_group_report(const RaftCrossGroupChange *change, int elevel)
  * Returns true if a change of this role could form a cycle of memberships together with a
  * transaction in doubt that does not mention the role.  For that the role must have members, and be
  * a direct or indirect member of a role that the transaction changes.  With an MVCC snapshot,
- * raft_describe_stand_ins() returns all roles of which it is a member.
+ * raft_describe_placeholder_roles() returns all roles of which it is a member.
  */
 static bool
 may_form_cycle(const RaftCrossGroupChange *prepared, Oid role)
@@ -227,7 +227,7 @@ may_form_cycle(const RaftCrossGroupChange *prepared, Oid role)
 		return false;
 	PushActiveSnapshot(GetLatestSnapshot());
 	foreach_ptr(const RaftRecord, record,
-				raft_describe_stand_ins(NIL, list_make1_oid(role), GetActiveSnapshot()))
+				raft_describe_placeholder_roles(NIL, list_make1_oid(role), GetActiveSnapshot()))
 		found |= raft_cross_group_has_role(prepared, record->name);
 	PopActiveSnapshot();
 	return found;

@@ -35,11 +35,11 @@
 #include "utils/timestamp.h"
 
 /*
- * How many memberships and privileges the stand-ins in one list of records can have, except in a
+ * How many memberships and privileges the placeholder roles in one list of records can have, except in a
  * Raft snapshot.  Only the governing group knows which roles the other nodes have.  So most
- * stand-ins are sent in vain, and each membership brings another one.
+ * placeholder roles are sent in vain, and each membership brings another one.
  */
-#define MAX_STAND_IN_PARTS	64
+#define MAX_PLACEHOLDER_ROLE_PARTS	64
 
 /* --- catalogs --- */
 
@@ -328,14 +328,14 @@ add_grants(RaftRecord *whole, Oid role, Snapshot snapshot)
 }
 
 /*
- * Returns a record of kind RAFT_RECORD_STAND_IN for the role with this row of pg_authid.  It has
+ * Returns a record of kind RAFT_RECORD_PLACEHOLDER_ROLE for the role with this row of pg_authid.  It has
  * all the role's attributes other than LOGIN, and no parts.
  */
 static RaftRecord *
-describe_stand_in(HeapTuple row, Snapshot snapshot)
+describe_placeholder_role(HeapTuple row, Snapshot snapshot)
 {
 	Form_pg_authid form = RAFT_FORM(pg_authid, row);
-	RaftRecord *record = raft_record_make(RAFT_RECORD_STAND_IN, NameStr(form->rolname),
+	RaftRecord *record = raft_record_make(RAFT_RECORD_PLACEHOLDER_ROLE, NameStr(form->rolname),
 										  raft_role_key(form->oid, snapshot));
 
 	raft_record_set(record, RAFT_OPTION_SUPERUSER, form->rolsuper);
@@ -377,7 +377,7 @@ raft_describe_role_briefly(Oid role, Snapshot snapshot)
 
 	if (row == NULL)
 		return OidIsValid(role) ? NULL : raft_record_make(RAFT_RECORD_ROLE, RAFT_NO_ROLE, "");
-	record = describe_stand_in(row, snapshot);
+	record = describe_placeholder_role(row, snapshot);
 	record->kind = RAFT_RECORD_ROLE;
 	add_login(record, row);
 	add_comment(record, AuthIdRelationId, role, snapshot);
@@ -490,12 +490,12 @@ add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 }
 
 List *
-raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
+raft_describe_placeholder_roles(List *records, const List *roles, Snapshot snapshot)
 {
 	HTAB	   *described = raft_hash_create("raft_pg roles", 16, sizeof(Oid), sizeof(Oid),
 											 CurrentMemoryContext);
 	List	   *wanted = list_copy(roles);
-	int			room = snapshot != NULL ? INT_MAX : MAX_STAND_IN_PARTS;
+	int			room = snapshot != NULL ? INT_MAX : MAX_PLACEHOLDER_ROLE_PARTS;
 
 	raft_assert(HaveRegisteredOrActiveSnapshot());	/* for the TOAST table of pg_parameter_acl */
 	foreach_ptr(const RaftRecord, record, records)
@@ -513,7 +513,7 @@ raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
 
 		if (row == NULL)
 			continue;
-		record = describe_stand_in(row, snapshot);
+		record = describe_placeholder_role(row, snapshot);
 		if (snapshot != NULL || (room > 0 && !has_more_memberships(role, room)))
 			add_grants(record, role, snapshot);
 		if (list_length(record->parts) > room)

@@ -57,15 +57,15 @@ extern List *raft_describe_memberships(Oid member, Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_privilege(const char *name, const char *grantor, const AclItem *item);
 
 /*
- * Appends to "records" a record of kind RAFT_RECORD_STAND_IN for each role whose OID is in "roles",
+ * Appends to "records" a record of kind RAFT_RECORD_PLACEHOLDER_ROLE for each role whose OID is in "roles",
  * and for each role to which any of the records refers (as owner, grantor, grantee or granted role,
  * or by a setting), recursively.  From such a record, a node that lacks the role creates it without
  * LOGIN.  Roles that have a RAFT_RECORD_ROLE in "records" are skipped.  Returns the extended list.
  *
- * Without a snapshot, as for a log entry, the stand-ins get only a limited number of memberships and
+ * Without a snapshot, as for a log entry, the placeholder roles get only a limited number of memberships and
  * privileges in all.  A role that has too many gets none.  Then a snapshot must be active, for detoasting.
  */
-extern List *raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot);
+extern List *raft_describe_placeholder_roles(List *records, const List *roles, Snapshot snapshot);
 
 /*
  * Returns the key that a role had before this command of the current transaction, or "" if it did

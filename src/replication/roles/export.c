@@ -253,11 +253,11 @@ raft_roles_export_changes(const RaftRoleChanges *changes, Oid database)
 	if (list_member_oid(changes->databases, database))
 		records = lappend(records,
 						  raft_difference_describe(changes->differences, DatabaseRelationId, database));
-	return raft_other_logs_describe(raft_describe_stand_ins(records, changes->roles, NULL), database);
+	return raft_other_logs_describe(raft_describe_placeholder_roles(records, changes->roles, NULL), database);
 }
 
 List *
-raft_roles_stand_ins(const List *roles)
+raft_roles_placeholders(const List *roles)
 {
 	List	   *unlisted = NIL;
 	bool		has_list = roles != NIL && governs();
@@ -267,7 +267,7 @@ raft_roles_stand_ins(const List *roles)
 		if (!has_list || !raft_role_is_listed(GetUserNameFromId(role, false), NULL))
 			unlisted = lappend_oid(unlisted, role);
 	}
-	return raft_other_logs_describe(unlisted == NIL ? NIL : raft_describe_stand_ins(NIL, unlisted, NULL),
+	return raft_other_logs_describe(unlisted == NIL ? NIL : raft_describe_placeholder_roles(NIL, unlisted, NULL),
 									MyDatabaseId);
 }
 
@@ -303,7 +303,7 @@ raft_roles_for_snapshot(Snapshot snapshot)
 {
 	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(MyDatabaseId, snapshot));
 
-	records = raft_describe_stand_ins(records, roles_in_use(snapshot), snapshot);
+	records = raft_describe_placeholder_roles(records, roles_in_use(snapshot), snapshot);
 	return raft_other_logs_describe(records, MyDatabaseId);
 }
 

@@ -11,7 +11,7 @@
  *
  * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
  * dropped database never catches up.  A role that it drops may then still own objects here, or an
- * older entry of another group may create it again as a stand-in.  Such a role cannot log in, and
+ * older entry of another group may create it again as a placeholder role.  Such a role cannot log in, and
  * is marked by a comment.  It is dropped when the other groups have removed what refers to it.
  *
  *-------------------------------------------------------------------------

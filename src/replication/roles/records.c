@@ -155,7 +155,7 @@ is_part(RaftRecordKind kind)
 	switch (kind)
 	{
 		case RAFT_RECORD_ROLE:
-		case RAFT_RECORD_STAND_IN:
+		case RAFT_RECORD_PLACEHOLDER_ROLE:
 		case RAFT_RECORD_RENAME:
 		case RAFT_RECORD_DROP:
 		case RAFT_RECORD_DATABASE:

@@ -9,7 +9,7 @@
  * records that follow it.  A record "in full" has all of them.  A "difference" has only those
  * memberships, privileges and settings that a transaction has changed (differences.c).
  *
- * The record of a role or stand-in has the role's key (role_keys.c) as its "value".  Parts, and the
+ * The record of a role or placeholder role has the role's key (role_keys.c) as its "value".  Parts, and the
  * database's record, refer to roles by that key.  Records never name the database, which can have
  * a different name on each server.
  *
@@ -32,8 +32,9 @@ typedef enum RaftRecordKind
 {
 	RAFT_RECORD_ROLE = 'R',		/* the description of a role of the group; "name" is its name (or
 								 * RAFT_NO_ROLE), and "options" has its attributes */
-	RAFT_RECORD_STAND_IN = 'N', /* a role that replicated objects refer to; it is created without
-								 * LOGIN if the receiver lacks it, and otherwise left alone */
+	RAFT_RECORD_PLACEHOLDER_ROLE = 'N', /* a role that replicated objects refer to; it is created
+										 * without LOGIN if the receiver lacks it, and otherwise
+										 * left alone */
 	RAFT_RECORD_RENAME = 'M',	/* a renamed role; "name" is its old name, "value" the new one */
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name, and "value" its key in a
 								 * transaction that spans groups, or else empty */

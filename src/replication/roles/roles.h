@@ -7,8 +7,8 @@
  * of Raft groups, only one of these groups "governs" the roles, which means that it replicates
  * them (raft_roles_database()).  The roles that it replicates are listed in table raft.roles.
  *
- * A "stand-in" describes a role that is not sent in full, but that replicated objects or other
- * records refer to.  A node that lacks such a role creates it from the stand-in, without LOGIN.
+ * A "placeholder role" describes a role that is not sent in full, but that replicated objects or other
+ * records refer to.  A node that lacks such a role creates it from the placeholder role, without LOGIN.
  *
  *-------------------------------------------------------------------------
  */
@@ -62,7 +62,7 @@ extern bool raft_roles_lock_has_waiters(void);
  * Returns the records that tell the nodes of a database's group about these changes, or NIL if there
  * is nothing to send.  The group gets a record of its database, if that has changed.  If it
  * governs the roles, it also gets drops and renames, and a record of each changed role.
- * Each other role that has changed or is referred to gets a RAFT_RECORD_STAND_IN.
+ * Each other role that has changed or is referred to gets a RAFT_RECORD_PLACEHOLDER_ROLE.
  *
  * For changed roles that the current database governs, also updates raft.roles (sending all roles
  * if it was empty), and calls raft_roles_database_confirm(), which can raise an error.
@@ -76,16 +76,16 @@ extern List *raft_roles_export_changes(const RaftRoleChanges *changes, Oid datab
 extern bool raft_record_needs_full(const RaftRecord *record);
 
 /*
- * Returns a record of kind RAFT_RECORD_STAND_IN for each of the given roles (OIDs) that is not
+ * Returns a record of kind RAFT_RECORD_PLACEHOLDER_ROLE for each of the given roles (OIDs) that is not
  * listed in raft.roles as replicated, and for the roles that these refer to, for example by
  * membership.  From such a record, a node that lacks the role creates it without LOGIN.  If
  * another group governs the roles, its log index is included, even if "roles" is NIL.
  */
-extern List *raft_roles_stand_ins(const List *roles);
+extern List *raft_roles_placeholders(const List *roles);
 
 /*
  * Returns the records about roles that a Raft snapshot must contain: all roles that this group
- * replicates, the properties of this database, and a reduced description (RAFT_RECORD_STAND_IN) of
+ * replicates, the properties of this database, and a reduced description (RAFT_RECORD_PLACEHOLDER_ROLE) of
  * each other role that is referred to.  "snapshot" is the MVCC snapshot with which the catalogs
  * are read.
  */

@@ -3,13 +3,13 @@
  * divergence.c
  *	  Marks the transactions that this node may decode differently from the other nodes.
  *
- * A slot of the group numbers the events of a transaction, and derives their positions from these
+ * A failover slot numbers the events of a transaction, and derives their positions from these
  * numbers.  A consumer such as Debezium resumes after the position that it has stored.  So a position
  * must name the same event on all nodes, or else the consumer would skip an event that it never got.
  *
  * Normally every node's WAL has exactly the events of the write set, in that order.  A node whose WAL
  * may not says so in a WAL record, and its slots then use positions that no other node has
- * (feed/plugin.c).  We call such a transaction "divergent".  For example, the leader has decoded each
+ * (logical/slots/plugin.c).  We call such a transaction "divergent".  For example, the leader has decoded each
  * change of a table for which it sends only the net effect.  Or a follower without an index deletes rows
  * in the order of its own heap.  The mark concerns only this node, and is not in the log.
  *

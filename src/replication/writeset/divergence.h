@@ -12,7 +12,7 @@
 
 #include "utils/relcache.h"
 
-/* hooks.c sets this to raft_feed_count_divergence(), which writes our marks and notes to the WAL. */
+/* hooks.c sets this to raft_failover_slot_count_divergence(), which writes our marks and notes to the WAL. */
 extern void (*raft_divergence_hook) (TransactionId xid, int32 amount);
 
 /*

@@ -66,11 +66,11 @@ raft_output_roles_position(RaftOutput *output)
 	StringInfo	position;
 
 	raft_role_names_lock();
-	position = raft_records_encode(raft_roles_stand_ins(NIL));
+	position = raft_records_encode(raft_roles_placeholders(NIL));
 	if (position->len == 0)
 		return;
 	raft_output_end_segment(output);
-	raft_segment_append(&output->stream->data, RAFT_SEGMENT_STAND_INS, position->data, position->len);
+	raft_segment_append(&output->stream->data, RAFT_SEGMENT_PLACEHOLDER_ROLES, position->data, position->len);
 	raft_output_begin_segment(output);
 }
 

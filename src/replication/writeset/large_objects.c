@@ -289,7 +289,7 @@ add_new_owners(List *owners, RaftTableWrites *writes)
  * might otherwise lack these roles.  Appends nothing if there are none.
  */
 static void
-send_stand_ins(StringInfo out)
+send_placeholder_roles(StringInfo out)
 {
 	List	   *owners = NIL;
 	StringInfo	data;
@@ -307,8 +307,8 @@ send_stand_ins(StringInfo out)
 	list_sort(owners, list_oid_cmp);
 	list_deduplicate_oid(owners);
 	raft_role_names_lock();
-	data = raft_records_encode(raft_roles_stand_ins(owners));
-	raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
+	data = raft_records_encode(raft_roles_placeholders(owners));
+	raft_segment_append(out, RAFT_SEGMENT_PLACEHOLDER_ROLES, data->data, data->len);
 }
 
 /* Returns true if the transaction has recorded a write to either of the large object catalogs. */
@@ -346,7 +346,7 @@ raft_large_objects_encode(RaftStream *stream)
 	if (!is_any_written())
 		return;
 	PushActiveSnapshot(GetTransactionSnapshot());	/* detoasting needs an active snapshot */
-	send_stand_ins(&stream->data);
+	send_placeholder_roles(&stream->data);
 	begin_segment(&output);
 	send_catalogs(&output, LargeObjectMetadataRelationId, true);
 	send_catalogs(&output, LargeObjectRelationId, false);

@@ -239,7 +239,7 @@ set_has_triggers(Oid table, bool has_triggers)
 
 /* Returns true for an ordinary replicated table that has no capture triggers. */
 static bool
-lacks_triggers(Oid table)
+is_missing_triggers(Oid table)
 {
 	return raft_is_replicated(table) && get_rel_relkind(table) == RELKIND_RELATION &&
 		!raft_is_captured(table);
@@ -266,7 +266,7 @@ static bool
 begin_locked(Oid oid, LOCKMODE mode)
 {
 	Relation	table = try_relation_open(oid, mode);
-	bool		is_needed = table != NULL && lacks_triggers(oid);
+	bool		is_needed = table != NULL && is_missing_triggers(oid);
 
 	if (is_needed)
 	{
@@ -286,7 +286,7 @@ begin_locked(Oid oid, LOCKMODE mode)
 bool
 raft_replicated_begin(Oid table)
 {
-	return lacks_triggers(table) && begin_locked(table, ShareRowExclusiveLock);
+	return is_missing_triggers(table) && begin_locked(table, ShareRowExclusiveLock);
 }
 
 void

@@ -40,7 +40,7 @@ typedef enum RaftSegmentType
 
 	/*
 	 * The DDL that precedes streamed rows (catalog/steps.c).  Its data are segments of the types
-	 * RAFT_SEGMENT_CATALOG and RAFT_SEGMENT_STAND_INS.
+	 * RAFT_SEGMENT_CATALOG and RAFT_SEGMENT_PLACEHOLDER_ROLES.
 	 */
 	RAFT_SEGMENT_STEP = 'H',
 
@@ -50,7 +50,7 @@ typedef enum RaftSegmentType
 
 	/*
 	 * With wal_level = logical or track_commit_timestamp: the transaction's replication origin
-	 * (feed/commit_origins.c).  Such an entry never shares a commit group.
+	 * (logical/subscriptions/commit_origins.c).  Such an entry never shares a commit group.
 	 */
 	RAFT_SEGMENT_ORIGIN = 'O',
 
@@ -79,7 +79,7 @@ typedef enum RaftSegmentType
 	 * Roles that the following segments refer to but that the group does not replicate, so that
 	 * other nodes may lack them.  The format is that of RAFT_SEGMENT_ROLES.
 	 */
-	RAFT_SEGMENT_STAND_INS = 'U',
+	RAFT_SEGMENT_PLACEHOLDER_ROLES = 'U',
 
 	/* The settings with which DDL has built indexes (indexes/creators.c). */
 	RAFT_SEGMENT_INDEX_SETTINGS = 'B',

@@ -246,11 +246,11 @@ raft_group_want_maintenance(RaftGroup *group)
 }
 
 uint32
-raft_group_want_keeper(RaftGroup *group)
+raft_group_want_slot_sync(RaftGroup *group)
 {
-	uint32		request = pg_atomic_add_fetch_u32(&group->keeper_wanted, 1);
+	uint32		request = pg_atomic_add_fetch_u32(&group->slot_sync_wanted, 1);
 
-	raft_group_wake(group, RAFT_WORKER_KEEPER);
+	raft_group_wake(group, RAFT_WORKER_SLOT_SYNC);
 	raft_launcher_wake();
 	return request;
 }

@@ -29,7 +29,7 @@ extern bool raft_priority_is_preferred(uint32 priority);
  * Returns true if this server could not find out whether its roles are current, because their group is
  * stopped, stuck or without a leader here.  As a leader of any database, it would refuse ordinary logins.
  */
-extern bool raft_server_lacks_roles(void);
+extern bool raft_server_is_missing_roles(void);
 
 /* Extracts the value of raft_pg.priority from a result of raft_group_priority(). */
 extern int	raft_configured_priority(uint64 priority);

@@ -67,7 +67,7 @@ raft_group_belongs_on(RaftGroup *group, const RaftGroupStatus *status, uint64 se
 RaftReadiness
 raft_others_readiness(RaftGroup *group, uint64 server, bool needs_all, RaftGroup **least_ready)
 {
-	RaftReadiness least = RAFT_MAY_HAND_OVER;
+	RaftReadiness least = RAFT_MAY_TRANSFER;
 	RaftGroupStatus status;
 
 	foreach_group(other)

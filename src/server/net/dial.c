@@ -312,7 +312,7 @@ introduce(RaftLink *link, RaftTime now)
 		return false;
 	}
 	link->introduced = true;
-	link->lacked_proof = link->log_id == 0;
+	link->had_no_proof = link->log_id == 0;
 	return true;
 }
 

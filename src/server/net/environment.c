@@ -50,8 +50,8 @@ char *
 raft_environment(void)
 {
 	HeapTuple	tuple = raft_catalog_cached(DATABASEOID, MyDatabaseId, "database");
-	bool		lacks_rules;
-	Datum		rules = raft_database_icu_rules(tuple, &lacks_rules);
+	bool		is_missing_rules;
+	Datum		rules = raft_database_icu_rules(tuple, &is_missing_rules);
 	StringInfoData out;
 
 	initStringInfo(&out);
@@ -70,7 +70,7 @@ raft_environment(void)
 	}
 
 	/* The rules can be long, and are in the encoding of the session that created the database. */
-	if (!lacks_rules)
+	if (!is_missing_rules)
 		appendStringInfo(&out, ", ICU rules with checksum %08x",
 						 DatumGetUInt32(DirectFunctionCall1(hashvarlena, rules)));
 

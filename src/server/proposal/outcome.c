@@ -156,7 +156,7 @@ raft_check_quorum_room(RaftGroup *group)
 /*
  * If this node is still starting and has recorded what it waits for, raises the error for a
  * timed-out command with that reason.  Otherwise returns.  For example, the first members of a
- * group all wait for each other before they create their logs (worker/founders.c).
+ * group all wait for each other before they create their logs (worker/initial_members.c).
  */
 static void
 check_not_starting(RaftGroup *group)

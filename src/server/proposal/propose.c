@@ -72,7 +72,7 @@ may_forward(const Proposal *proposal)
 
 /* Returns true if the proposal is to be given up, because no leader is known or our node hangs. */
 static bool
-lacks_leader(RaftGroup *group, const Proposal *proposal)
+is_missing_leader(RaftGroup *group, const Proposal *proposal)
 {
 	RaftLeadership leadership;
 
@@ -224,7 +224,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 				is_committed(group, index, term))
 				return;
 		}
-		if (raft_slot_is_settled(group->slots) || lacks_leader(group, proposal) ||
+		if (raft_slot_is_settled(group->slots) || is_missing_leader(group, proposal) ||
 			(timeout = raft_remaining_ms(proposal->deadline)) == 0)
 			return;
 
@@ -328,7 +328,7 @@ propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 	for (;;)
 	{
 		memset(result, 0, sizeof(*result));
-		if (lacks_leader(group, proposal))
+		if (is_missing_leader(group, proposal))
 			break;
 		if (!await_leader(group, proposal->database, may_forward(proposal), proposal->deadline, result))
 			return;

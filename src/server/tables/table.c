@@ -213,7 +213,7 @@ const RaftTable raft_in_doubt_table = {"in_doubt", RAFT_DELETE_NOBODY, COLUMNS(
 	{"changes", BYTEAOID, RAFT_NOT_NULL}
 )};
 
-const RaftTable raft_feeds_table = {"feeds", RAFT_DELETE_NOBODY, COLUMNS(
+const RaftTable raft_failover_slots_table = {"failover_slots", RAFT_DELETE_NOBODY, COLUMNS(
 	{"name", NAMEOID, RAFT_NOT_NULL},
 	{"plugin", NAMEOID, RAFT_NOT_NULL},
 	{"group_id", UUIDOID, RAFT_NOT_NULL},
@@ -235,7 +235,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_registered_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_cross_group_table,
 	&raft_deferred_unlinks_table, &raft_peers_table, &raft_requests_table,
-	&raft_confirmations_table, &raft_origins_table, &raft_feeds_table,
+	&raft_confirmations_table, &raft_origins_table, &raft_failover_slots_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table, &raft_leaders_table,
 };
@@ -411,7 +411,7 @@ bool		raft_tables_need_prior_lock = false;
  * Asserts the rule of raft_tables_need_prior_lock.  This only writes to the server log, since the
  * lock will probably be granted at once, and an error would end the session in its commit.
  *
- * raft.in_doubt is exempt.  An earlier lock would queue behind a REINDEX that waits for a holder's
+ * raft.in_doubt is exempt.  An earlier lock would queue behind a REINDEX that waits for a local prepared transaction's
  * decision, whereas the launcher cancels that REINDEX when the applier writes the table before us.
  */
 static void

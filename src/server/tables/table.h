@@ -79,7 +79,7 @@ extern const RaftTable raft_databases_table;
 extern const RaftTable raft_defined_table;
 extern const RaftTable raft_cross_group_table;
 extern const RaftTable raft_failures_table;
-extern const RaftTable raft_feeds_table;
+extern const RaftTable raft_failover_slots_table;
 extern const RaftTable raft_in_doubt_table;
 extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;

@@ -21,7 +21,7 @@ applier_must_wait(World *world, Server *server, Key key, RaftIndex index)
 	if (transaction == 0 || is_kept(server, transaction))
 		return false;
 	sim_check(world->sim, database_state(&server->database, transaction) != PREPARED,
-			  "s%u: entry %llu needs a row of a holder", server->id, ULL(index));
+			  "s%u: entry %llu needs a row of a local prepared transaction", server->id, ULL(index));
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 	{
 		Session    *session = &server->sessions[i];
@@ -54,8 +54,11 @@ is_ahead(const Server *server, RaftIndex index)
 {
 	const Entry *entry = &server->log[index];
 
-	/* raft_applied_index_check_aborted() finds the holder that an orphan has committed */
-	if (entry->xid != 0 && entry->transaction->kind == RAFT_PENDING_HOLDER &&
+	/*
+	 * raft_applied_index_check_aborted() finds the local prepared transaction that an orphan has
+	 * committed
+	 */
+	if (entry->xid != 0 && entry->transaction->kind == RAFT_PENDING_LOCAL_PREPARED &&
 		database_state(&server->database, entry->xid) == COMMITTED)
 		return true;
 	return applied_contains(server->recovered, index) ||
@@ -100,7 +103,7 @@ execute(World *world, Server *server, RaftIndex index)
 		database_raise_sequence(database, transaction->id);
 }
 
-/* Executes nothing if a row is locked, or if a holder had to be rolled back first. */
+/* Executes nothing if a row is locked, or if a local prepared transaction had to be rolled back first. */
 static void
 execute_group(World *world, Server *server, RaftIndex first)
 {
@@ -112,7 +115,7 @@ execute_group(World *world, Server *server, RaftIndex first)
 	sim_check(world->sim, last <= raft_commit_order_applier_end(server->order),
 			  "s%u may execute only a part of the commit group at %llu", server->id, ULL(first));
 	for (RaftIndex index = first; index <= last; index++)
-		if (!holders_before_entry(world, server, index))
+		if (!local_prepared_before_entry(world, server, index))
 			return;
 	for (RaftIndex index = first; index <= last; index++)
 		if (is_blocked(world, server, index))
@@ -130,7 +133,7 @@ commit(World *world, Server *server)
 
 	database_store(&server->database, server->executing, applied, applied);
 	oracle_check_rows(world, server, applied);
-	holders_after_commit(world, server);
+	local_prepared_after_commit(world, server);
 	server->executing = 0;
 	server->applying = applied.index;
 }
@@ -154,7 +157,7 @@ open_fence(Server *server)
 	raft_fence_lift(server->order, database->next);
 }
 
-/* Aborts what the applier does, after an error or because the launcher suspects a holder. */
+/* Aborts what the applier does, after an error or because the launcher suspects a local prepared transaction. */
 static void
 cancel(World *world, Server *server)
 {
@@ -162,9 +165,9 @@ cancel(World *world, Server *server)
 	if (server->executing != 0)
 		database_abort(&server->database, server->executing);
 	server->executing = 0;
-	holders_release_kept(server);
-	server->holders.is_restoring = false;
-	server->holders.must_release |= rng_percent(world->rng, 50);
+	local_prepared_release_kept(server);
+	server->local_prepared_xacts.is_restoring = false;
+	server->local_prepared_xacts.must_release |= rng_percent(world->rng, 50);
 }
 
 void
@@ -196,9 +199,9 @@ applier_step(World *world, Server *server)
 	}
 	else if (server->executing != 0)
 		commit(world, server);
-	else if (server->holders.is_restoring || raft_fence_can_lift(order))
+	else if (server->local_prepared_xacts.is_restoring || raft_fence_can_lift(order))
 	{
-		if (holders_restore(world, server) && raft_fence_can_lift(order))
+		if (local_prepared_restore(world, server) && raft_fence_can_lift(order))
 			open_fence(server);
 	}
 	else if (raft_commit_order_applier_end(order) > order->visible)

@@ -326,7 +326,7 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, Applied posi
 /*
  * Some sessions stay in COMMIT during a snapshot, as if they had locked nothing that it needs.  A
  * real server also ends those, but the commit order must not rely on that while an entry is
- * undecided.  And a session that has made its holder has no locks left.
+ * undecided.  And a session that has made its local prepared transaction has no locks left.
  */
 static bool
 outlasts_copy(const Server *server, const Session *session)
@@ -349,7 +349,7 @@ server_copy(World *world, Server *server, const Server *source)
 	RaftIndex	applied = position.index;
 	Rows	   *rows = run_alloc(sizeof(Rows));
 	bool		writing = server->applying != 0 || server->executing != 0 ||
-		server->holders.is_restoring;
+		server->local_prepared_xacts.is_restoring;
 
 	if (source->installed != 0 || applied <= server->commit)
 		return false;
@@ -362,7 +362,7 @@ server_copy(World *world, Server *server, const Server *source)
 		session->has_outlasted = session->xid != 0;
 		writing |= session->interrupted;
 	}
-	if (writing || server->n_queued > 0 || server->n_taken > 0 || !holders_release_all(world, server))
+	if (writing || server->n_queued > 0 || server->n_taken > 0 || !local_prepared_release_all(world, server))
 		return false;
 
 	for (Key key = 0; key < KEYS; key++)
@@ -400,7 +400,7 @@ server_crash(World *world, Server *server, size_t kept)
 	server->applying = 0;
 	server->installed = 0;
 	server->executing = 0;
-	server->holders = (Holders) {.must_release = true};
+	server->local_prepared_xacts = (LocalPreparedXacts) {.must_release = true};
 	server->up = server->leads = false;
 	database_replay(server, kept);
 }

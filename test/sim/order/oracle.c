@@ -128,7 +128,7 @@ oracle_check_rows(World *world, const Server *server, Applied applied)
 }
 
 /*
- * Checks that each stored transaction has a holder or kept locks, if the write fence is lifted.  It
+ * Checks that each stored transaction has a local prepared transaction or kept locks, if the write fence is lifted.  It
  * needs neither while its own session is pending, or once the group has decided to roll it back.
  */
 void
@@ -139,7 +139,7 @@ oracle_check_locks(World *world, const Server *server)
 		const Transaction *stored = stored_transaction(world, server, gid);
 		const Session *session;
 
-		if (stored == NULL || holder_of(server, gid) != 0 || server->holders.kept[gid] != 0)
+		if (stored == NULL || local_prepared_of(server, gid) != 0 || server->local_prepared_xacts.kept[gid] != 0)
 			continue;
 		session = &server->sessions[stored->session];
 		sim_check(world->sim, (session->transaction == stored && session->pending_group) ||

@@ -394,7 +394,7 @@ prepared_transactions_end_once(Sim *sim)
 
 /* Two decisions and two other transactions share a commit group, during which the leader crashes. */
 static void
-holders_commit_side_by_side(Sim *sim)
+local_prepared_commit_side_by_side(Sim *sim)
 {
 	static World world;
 	Server	   *leader = &world.servers[1];
@@ -453,9 +453,9 @@ entry_returns_to_its_session(Sim *sim)
 	oracle_finish(&world);
 }
 
-/* Too rare to be drawn: a session has made its holder, and stalls until a snapshot is installed. */
+/* Too rare to be drawn: a session has made its local prepared transaction, and stalls until a snapshot is installed. */
 static void
-snapshot_overtakes_new_holder(Sim *sim)
+snapshot_overtakes_new_local_prepared(Sim *sim)
 {
 	static World world;
 	Server	   *s = world.servers;
@@ -486,9 +486,9 @@ snapshot_overtakes_new_holder(Sim *sim)
 
 const SimTest order_tests[] = {
 	{"entry_returns_to_its_session", "order", 0, 0, entry_returns_to_its_session},
-	{"snapshot_overtakes_new_holder", "order", 0, 5, snapshot_overtakes_new_holder},
+	{"snapshot_overtakes_new_local_prepared", "order", 0, 5, snapshot_overtakes_new_local_prepared},
 	{"commits_by_quorum", "order", 0, 0, commits_by_quorum},
 	{"prepared_transactions_end_once", "order", 0, 0, prepared_transactions_end_once},
-	{"holders_commit_side_by_side", "order", 0, 0, holders_commit_side_by_side},
+	{"local_prepared_commit_side_by_side", "order", 0, 0, local_prepared_commit_side_by_side},
 	{NULL, NULL, 0, 0, NULL}
 };

@@ -98,7 +98,7 @@ session_new_transaction(World *world, const Server *server, Session *session)
 static uint64_t
 xid_to_commit(const Session *session)
 {
-	return session->kind == RAFT_PENDING_HOLDER ? session->holder : session->xid;
+	return session->kind == RAFT_PENDING_LOCAL_PREPARED ? session->local_prepared : session->xid;
 }
 
 /* The value that it gives to a row; its old value if it finds that there is nothing to do. */
@@ -337,7 +337,7 @@ record_commit(World *world, Server *server, Session *session)
 {
 	if (HOST_MUTANT(ORDER_CHECKS_LATE) && session->serializable && is_anomaly(server, session))
 		session_abort(world, session, TOLD_FAILED);
-	else if (session->kind == RAFT_PENDING_HOLDER)
+	else if (session->kind == RAFT_PENDING_LOCAL_PREPARED)
 		twophase_record(world, server, session);
 	else if (!session_fails(world, session))
 	{
@@ -354,7 +354,10 @@ show_commit(World *world, Server *server, Session *session)
 {
 	database_show(&server->database, xid_to_commit(session), session->serializable);
 
-	/* the commit order learns of a holder's commit later, or never if its session fails */
+	/*
+	 * the commit order learns of a local prepared transaction's commit later, or never if its
+	 * session fails
+	 */
 	if (world->twophase_percent == 0)
 		server->database.applied = session->result;
 	else
@@ -368,8 +371,11 @@ show_commit(World *world, Server *server, Session *session)
 static void
 finish_commit(World *world, Server *server, Session *session)
 {
-	/* the session's own transaction can still fail after the holder has committed */
-	if (session->kind == RAFT_PENDING_HOLDER && session_fails(world, session))
+	/*
+	 * the session's own transaction can still fail after the local prepared transaction has
+	 * committed
+	 */
+	if (session->kind == RAFT_PENDING_LOCAL_PREPARED && session_fails(world, session))
 		return;
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		finish(server, session);

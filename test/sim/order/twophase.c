@@ -71,8 +71,8 @@ encode_decision(World *world, const Server *server, Session *session, Transactio
 	decision->changes[decision->n++] = (Change) {session->gid, prepared->number, 0};
 	for (uint32_t i = 0; decision->commits && i < prepared->n_stored; i++)
 		decision->changes[decision->n++] = prepared->stored[i];
-	if (decision->commits && (session->holder = holder_of(server, session->gid)) != 0)
-		session->kind = RAFT_PENDING_HOLDER;
+	if (decision->commits && (session->local_prepared = local_prepared_of(server, session->gid)) != 0)
+		session->kind = RAFT_PENDING_LOCAL_PREPARED;
 	decision->kind = session->kind;
 	session->since = server->order->raises;
 	session->step = SESSION_SCANS;
@@ -99,7 +99,7 @@ twophase_look_up(World *world, Server *server, Session *session)
 	}
 }
 
-/* Goes on after the applier has executed the session's entry.  A future holder deletes its row. */
+/* Goes on after the applier has executed the session's entry.  A future local prepared transaction deletes its row. */
 void
 twophase_applied(World *world, Server *server, Session *session)
 {
@@ -119,7 +119,7 @@ twophase_applied(World *world, Server *server, Session *session)
 	session->step = SESSION_PREPARES;
 }
 
-/* Turns the session's transaction into a holder. */
+/* Turns the session's transaction into a local prepared transaction. */
 void
 twophase_prepare(World *world, Server *server, Session *session)
 {
@@ -129,28 +129,28 @@ twophase_prepare(World *world, Server *server, Session *session)
 	if (session_fails(world, session))
 		return;
 	sim_check(world->sim, entries[passed].term == entries[session->transaction->committed].term,
-			  "s%u gets a holder after its applier has passed the first entry of a later term",
+			  "s%u gets a local prepared transaction after its applier has passed the first entry of a later term",
 			  server->id);
 	database_prepare(&server->database, session->xid);
 	session->has_gid_lock = false;
 	session->step = SESSION_FINISHES;
 }
 
-/* Writes the commit record of the holder, which PostgreSQL finds by its gid. */
+/* Writes the commit record of the local prepared transaction, which PostgreSQL finds by its gid. */
 void
 twophase_record(World *world, Server *server, Session *session)
 {
-	uint64_t	holder = holder_of(server, session->gid);
+	uint64_t	local_prepared = local_prepared_of(server, session->gid);
 	RaftIndex	index = session->transaction->committed;
 
-	if (holder == 0)
+	if (local_prepared == 0)
 		session_abort(world, session, TOLD_UNKNOWN);
 	else if (!session_fails(world, session))
 	{
-		sim_check(world->sim, holder == server_entry(world, server, index)->xid,
-				  "s%u commits another holder than that of entry %llu", server->id, ULL(index));
-		database_record_entry(&server->database, holder, index, session->result);
+		sim_check(world->sim, local_prepared == server_entry(world, server, index)->xid,
+				  "s%u commits another local prepared transaction than that of entry %llu", server->id, ULL(index));
+		database_record_entry(&server->database, local_prepared, index, session->result);
 		session->recorded = server->database.written;
-		session->step = HOST_MUTANT(ORDER_HOLDER_UNFLUSHED) ? SESSION_SHOWS : SESSION_FLUSHES;
+		session->step = HOST_MUTANT(ORDER_LOCAL_PREPARED_UNFLUSHED) ? SESSION_SHOWS : SESSION_FLUSHES;
 	}
 }

@@ -12,7 +12,7 @@
  *	  session.c		a session that changes rows and commits
  *	  applier.c		executes entries of other servers, and orphans
  *	  twophase.c	a session that prepares a transaction, or decides one
- *	  holders.c		the applier rolls holders back, and makes new ones
+ *	  local_prepared.c		the applier rolls local prepared transactions back, and makes new ones
  *	  oracle.c		what the log says, and whether the servers agree with it
  *	  random.c		draws what happens next
  *
@@ -230,7 +230,7 @@ typedef enum SessionStep
 	SESSION_WAITS,
 	SESSION_PREPARES,
 	SESSION_RECORDS,
-	SESSION_FLUSHES,			/* the commit record of a holder */
+	SESSION_FLUSHES,			/* the commit record of a local prepared transaction */
 	SESSION_SHOWS,
 	SESSION_FINISHES,
 	SESSION_ABORTS,
@@ -260,7 +260,7 @@ typedef struct Session
 	RaftPendingKind kind;
 	Key			gid;			/* for all kinds but RAFT_PENDING_COMMIT */
 	bool		has_gid_lock;
-	uint64_t	holder;			/* that it is to commit; 0 = none */
+	uint64_t	local_prepared; /* that it is to commit; 0 = none */
 	size_t		recorded;		/* the end of that commit record */
 } Session;
 
@@ -279,24 +279,24 @@ extern void twophase_applied(World *world, Server *server, Session *session);
 extern void twophase_prepare(World *world, Server *server, Session *session);
 extern void twophase_record(World *world, Server *server, Session *session);
 
-/* --- holders.c --- */
+/* --- local_prepared.c --- */
 
-typedef struct Holders
+typedef struct LocalPreparedXacts
 {
 	bool		must_release;	/* all of them, before the applier goes on */
 	bool		is_restoring;
 	bool		is_missing[KEYS];	/* by gid: is it still to be restored? */
 	uint64_t	kept[KEYS];		/* by gid: the xid of its kept locks; 0 = none */
-} Holders;
+} LocalPreparedXacts;
 
 extern Transaction *stored_transaction(const World *world, const Server *server, Key gid);
-extern uint64_t holder_of(const Server *server, Key gid);
+extern uint64_t local_prepared_of(const Server *server, Key gid);
 extern bool is_kept(const Server *server, uint64_t xid);
-extern void holders_release_kept(Server *server);
-extern bool holders_release_all(World *world, Server *server);
-extern bool holders_before_entry(World *world, Server *server, RaftIndex index);
-extern void holders_after_commit(const World *world, Server *server);
-extern bool holders_restore(World *world, Server *server);
+extern void local_prepared_release_kept(Server *server);
+extern bool local_prepared_release_all(World *world, Server *server);
+extern bool local_prepared_before_entry(World *world, Server *server, RaftIndex index);
+extern void local_prepared_after_commit(const World *world, Server *server);
+extern bool local_prepared_restore(World *world, Server *server);
 
 /* --- group.c --- */
 
@@ -307,7 +307,7 @@ struct Server
 	Database	database;
 	RaftCommitOrder *order;
 	Session		sessions[MAX_SESSIONS];
-	Holders		holders;
+	LocalPreparedXacts local_prepared_xacts;
 	Applied		recovered;		/* what the applier has found at the start, or in a snapshot */
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	executed;		/* its last entry */
@@ -388,7 +388,7 @@ struct World
 	uint32_t	fail_percent;	/* of commits, for lack of memory */
 	uint32_t	interrupt_permille; /* of steps of a waiting session */
 	uint32_t	twophase_percent;	/* of transactions */
-	uint32_t	no_room_percent;	/* of attempts to make a holder */
+	uint32_t	no_room_percent;	/* of attempts to make a local prepared transaction */
 	uint32_t	cancel_permille;	/* of steps of the applier */
 	bool		calm;			/* no more faults */
 };

@@ -3,11 +3,11 @@
 
 =head1 NAME
 
-RaftBatches - makes the subscription of RaftFeeds commit in batches, and meet conflicts in them
+RaftBatches - makes the subscription of RaftLogical commit in batches, and meet conflicts in them
 
 =head1 SYNOPSIS
 
-  my $batches = RaftBatches->new($feeds);
+  my $batches = RaftBatches->new($logical);
   $batches->start;
   # faults
   $batches->check;
@@ -39,18 +39,18 @@ my $rows = q{SELECT count(*) || ' ' || sum(id) FROM burst WHERE id > 0};
 # Adds the table "burst" to the subscription.  In the group, it notes the transaction of each row.
 sub new
 {
-	my ($class, $feeds) = @_;
+	my ($class, $logical) = @_;
 
-	$feeds->ask(leader =>
+	$logical->ask(leader =>
 		  'CREATE TABLE burst (id int PRIMARY KEY, xact xid8 DEFAULT pg_current_xact_id()); INSERT INTO burst VALUES (0)'
 	);
-	$feeds->ask(
+	$logical->ask(
 		publisher => 'CREATE TABLE burst (id serial); ALTER PUBLICATION others ADD TABLE burst');
-	$feeds->ask(leader => 'ALTER SUBSCRIPTION inflow REFRESH PUBLICATION');
-	$feeds->await_copies or die 'the table of bursts is not copied';
+	$logical->ask(leader => 'ALTER SUBSCRIPTION inflow REFRESH PUBLICATION');
+	$logical->await_copies or die 'the table of bursts is not copied';
 	return bless {
-		feeds   => $feeds,
-		cluster => $feeds->{cluster},
+		logical => $logical,
+		cluster => $logical->{cluster},
 		named   => 0,
 		stop    => PostgreSQL::Test::Utils::tempdir() . '/stop' }, $class;
 }
@@ -118,8 +118,8 @@ sub resolve
 sub work
 {
 	my ($self)    = @_;
-	my $feeds     = $self->{feeds};
-	my $publisher = $feeds->session('publisher');
+	my $logical     = $self->{logical};
+	my $publisher = $logical->session('publisher');
 	my ($session, $turn, $named_before) = (undef, 0, -1);
 
 	@$self{qw(suits timeout)} = ('SELECT raft_is_leader()', 3);
@@ -132,7 +132,7 @@ sub work
 			$named_before = $self->{named} if $has_conflict;
 			burst($publisher, $has_conflict);
 		}
-		$session //= $self->connect_to($feeds->any_server, 'conflicts');
+		$session //= $self->connect_to($logical->any_server, 'conflicts');
 		$session = undef if $session && !$self->resolve($session);
 		sleep 0.1;
 	}
@@ -153,15 +153,15 @@ sub start
 sub catch_up
 {
 	my ($self) = @_;
-	my $feeds  = $self->{feeds};
-	my ($last) = $feeds->ask(publisher => 'INSERT INTO burst DEFAULT VALUES RETURNING id');
+	my $logical  = $self->{logical};
+	my ($last) = $logical->ask(publisher => 'INSERT INTO burst DEFAULT VALUES RETURNING id');
 
 	return $self->{cluster}->wait_until(
 		'the last burst',
 		sub {
-			$self->resolve($feeds->session('leader') // return 0);
-			return scalar $feeds->ask(leader => "SELECT FROM burst WHERE id = $last");
-		}) && join('', $feeds->ask(leader => $rows)) eq join('', $feeds->ask(publisher => $rows));
+			$self->resolve($logical->session('leader') // return 0);
+			return scalar $logical->ask(leader => "SELECT FROM burst WHERE id = $last");
+		}) && join('', $logical->ask(leader => $rows)) eq join('', $logical->ask(publisher => $rows));
 }
 
 # Ends the client, and tests the group's rows.
@@ -177,7 +177,7 @@ sub check
 sub check_coverage
 {
 	my ($self) = @_;
-	my $feeds  = $self->{feeds};
+	my $logical  = $self->{logical};
 	my $failed = sub {
 		scalar(() = read_logs($self->{cluster}, {}) =~
 			  /ERROR: .*burst.*\n(?:.*\n){0,9}?.*CONTEXT: +applying several/g);
@@ -187,17 +187,17 @@ sub check_coverage
 	$self->{cluster}->wait_until(
 		'a conflict within a batch',
 		sub {
-			return 1 if $failed->() && $feeds->ask(leader => $batches);
-			burst($feeds->session('publisher'), 1);
+			return 1 if $failed->() && $logical->ask(leader => $batches);
+			burst($logical->session('publisher'), 1);
 			$self->catch_up or die 'a burst has lost rows';
 			return 0;
 		});
-	my @sizes = $feeds->ask(leader => $batches);
+	my @sizes = $logical->ask(leader => $batches);
 
 	note sprintf
 	  '%d batches of up to %d transactions; %d conflicts, and %d batches that they undid',
 	  scalar @sizes, $sizes[-1] // 0,
-	  $feeds->ask(publisher => 'SELECT count(*) FROM burst WHERE id = 0'), $failed->();
+	  $logical->ask(publisher => 'SELECT count(*) FROM burst WHERE id = 0'), $failed->();
 	return ok(@sizes && $failed->(),
 		'the subscription has run in batches, and met conflicts in them');
 }

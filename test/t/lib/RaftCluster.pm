@@ -378,7 +378,7 @@ sub release_appliers
 	return;
 }
 
-# Makes the apply function of one node raise a transient error, until mend_apply() is called.
+# Makes the apply function of one node raise a transient error, until fix_apply() is called.
 sub break_apply
 {
 	my ($self, $name) = @_;
@@ -388,7 +388,7 @@ sub break_apply
 			AS $$ BEGIN RAISE io_error USING MESSAGE = 'apply_command is broken'; END $$});
 }
 
-sub mend_apply
+sub fix_apply
 {
 	my ($self, $name) = @_;
 	return $self->secretly($name,
@@ -433,7 +433,7 @@ sub join_statement
 }
 
 # Makes a node leave without telling its group, and leaves its database ready to join again.
-sub create_anew
+sub create_again
 {
 	my ($self, $name) = @_;
 

@@ -7,7 +7,7 @@ RaftConsumer - a consumer of a logical slot, one protocol message at a time
 
 =head1 SYNOPSIS
 
-  my $consumer = RaftConsumer->new($cluster, 'a');    # a RaftClient, of the role "feed"
+  my $consumer = RaftConsumer->new($cluster, 'a');    # a RaftClient, of the role "cdc"
   is($consumer->start('changes'), 'ok');
   my @lines = $consumer->read_until($position);       # of test_decoding
   $consumer->confirm($position);
@@ -30,7 +30,7 @@ sub new
 {
 	my ($class, $cluster, $name, %options) = @_;
 	my $self =
-	  $cluster->client($name, user => 'feed', replication => 'database', ordinary => 1, %options)
+	  $cluster->client($name, user => 'cdc', replication => 'database', ordinary => 1, %options)
 	  or die $RaftClient::error;
 
 	return bless $self, $class;

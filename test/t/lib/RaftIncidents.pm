@@ -86,7 +86,7 @@ sub lengthen_timeouts
 
 # --- raft_check() ---
 
-# Returns the findings on this server, or those that meet a condition.  The late consumer of RaftFeeds
+# Returns the findings on this server, or those that meet a condition.  The late consumer of RaftLogical
 # is meant to lag, and to lose some members.
 sub findings
 {
@@ -235,7 +235,7 @@ sub switch_over_beside
 # Each kind of command that needs a majority is slow during a switchover.
 sub switch_over_beside_commands
 {
-	my @sender   = (user => 'feed', replication => 'database');
+	my @sender   = (user => 'cdc', replication => 'database');
 	my @commands = (
 		[ 'INSERT INTO purchase DEFAULT VALUES', user => 'shopper' ],
 		['ALTER ROLE shopper CONNECTION LIMIT 40'],
@@ -277,7 +277,7 @@ sub enable_timeouts
 		q{SELECT string_agg(name, ' ') FROM pg_settings WHERE name ~ '^\w+_timeout$' AND boot_val = '0'}
 	  );
 	my $workers = q{SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity
-		WHERE backend_type ~ '^raft_pg (node|applier|keeper|launcher|reconciler)'};
+		WHERE backend_type ~ '^raft_pg (node|applier|slot sync|launcher|reconciler)'};
 	my $alter = sub {
 		$_->run((map { "ALTER SYSTEM SET $_ = $_[0]" } @timeouts), 'SELECT pg_reload_conf()')
 		  foreach @admins;

@@ -120,7 +120,7 @@ sub accept_login
 }
 
 # After accept_login(), tells a node that wants to found this group that we are an empty member.
-sub answer_founder
+sub answer_initial_member
 {
 	my ($self, $name, $group, $major_version) = @_;
 

@@ -8,7 +8,7 @@ RaftSlots - a RaftDatabases with logical slots of the group, which are read in S
 =head1 SYNOPSIS
 
   my $cluster = RaftSlots->new;
-  $cluster->start;                  # with the role "feed" and the table "item"
+  $cluster->start;                  # with the role "cdc" and the table "item"
   $cluster->create_slot('changes');
   $cluster->insert(1 .. 3);
   is($cluster->changes(get => 'changes'), '1 2 3');
@@ -37,7 +37,7 @@ sub new
 			max_wal_senders             => 10,
 			max_replication_slots       => 10,
 			'raft_pg.election_timeout'  => '3s',
-			'raft_pg.replication_roles' => 'feed',
+			'raft_pg.replication_roles' => 'cdc',
 			%{ $options{settings} // {} } });
 }
 
@@ -47,7 +47,7 @@ sub start
 	my $leader = $self->SUPER::start;
 
 	$self->define(
-		'CREATE ROLE feed LOGIN REPLICATION IN ROLE pg_read_all_data;
+		'CREATE ROLE cdc LOGIN REPLICATION IN ROLE pg_read_all_data;
 		CREATE TABLE item (id int PRIMARY KEY)');
 	return $leader;
 }
@@ -56,7 +56,7 @@ sub start
 sub as_consumer
 {
 	my ($self, $sql) = @_;
-	my $client = $self->client($self->wait_leader, user => 'feed') or return 'no connection';
+	my $client = $self->client($self->wait_leader, user => 'cdc') or return 'no connection';
 	my $result = $client->query($sql);
 
 	return $result->{error}

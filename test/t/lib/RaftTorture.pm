@@ -31,7 +31,7 @@ use RaftCounters;
 use RaftDatabases;
 use RaftFaults;
 use RaftFeatures;
-use RaftFeeds;
+use RaftLogical;
 use RaftHttp;
 use RaftIncidents;
 use RaftIndexes;
@@ -59,7 +59,7 @@ my @tables =
 my $is_long = $ENV{RAFT_LONG};
 my $seed    = $ENV{RAFT_SEED} || ($is_long ? time : 1);
 my $pause   = $is_long ? 0.005 : 0.05;
-my ($cluster, $http, $managers, $stalls, $swaps, $owner, $feeds, $batches, $faults);
+my ($cluster, $http, $managers, $stalls, $swaps, $owner, $logical, $batches, $faults);
 my @members;
 my @serving;    # the members that have had no snapshot since the late consumer has last read
 my %has_run;    # the features that some round has had
@@ -213,7 +213,7 @@ sub start_clients
 
 	my %progress = (
 		'index workers' => sub { Thresholds::crossings('HAND_OVER_US') },
-		$feeds ? (slots => sub { $feeds->consumed }) : ());
+		$logical ? (slots => sub { $logical->consumed }) : ());
 
 	foreach my $feature (grep { $clients{$_} } 'row security', 'neighbor')
 	{
@@ -300,7 +300,7 @@ sub check_round
 		$cluster->define(RaftIndexes::drop_indexes(@tables)),
 		"the random indexes of a round can be dropped")
 	  && (!$batches || $batches->check)
-	  && (!$feeds   || $feeds->check)
+	  && (!$logical   || $logical->check)
 	  && is(alarms(), '', 'no server has crashed by itself, or had an internal error')
 	  && (!$is_long || RaftIncidents::check_health('a round'));
 }
@@ -308,7 +308,7 @@ sub check_round
 sub check_late_consumer
 {
 	@serving = $cluster->names;
-	return is($feeds->check_late_consumer, '', 'a consumer that was away gets each change once');
+	return is($logical->check_late_consumer, '', 'a consumer that was away gets each change once');
 }
 
 # The last tests, which show that the checks can fail.  They damage a member.
@@ -317,7 +317,7 @@ sub check_the_checks
 	RaftPrimaries::check_the_check();
 	check_late_consumer()                          if has('slots');
 	$batches->check_coverage                       if $batches;
-	$feeds->check_the_check                        if $feeds;
+	$logical->check_the_check                        if $logical;
 	$managers->check_the_check                     if $has_run{prepared};
 	$swaps->check_the_check                        if $has_run{copies};
 	RaftPolicies::check_the_check($cluster)        if $has_run{'row security'};
@@ -348,7 +348,7 @@ sub endure
 
 	return 0 if has('slots') && !spared(\%round, @serving) && !check_late_consumer();
 	@serving = spared(\%round, @serving);
-	$feeds->start if $feeds;
+	$logical->start if $logical;
 	my $load = RaftLoad->start($cluster, clients => 3, names => \@servers, pause => $pause);
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
@@ -375,9 +375,9 @@ sub endure
 
 	$switch_over->() if $is_long && $number % 4 < 2;
 	$load->wait_progress(10);
-	$feeds->tolerate_errors                              if $batches;
+	$logical->tolerate_errors                              if $batches;
 	$batches->start                                      if $batches;
-	$feeds->copy_again                                   if $feeds && $number % 2;
+	$logical->copy_again                                   if $logical && $number % 2;
 	$faults->strike("round $number", @{ $round{steps} }) if $faults;
 	RaftOperations::operate({ %round, swaps => has('copies') && $swaps });
 	my $settled = ok(RaftOperations::settle(@{ $round{members} }), "the group settles after $what");
@@ -388,7 +388,7 @@ sub endure
 	return 0 if !$settled || !check_round($load, %clients);
 
 	# In a long run, the late consumer also reads after 1, 2, 4 and so on rounds.
-	my $n = $is_long && has('slots') && $feeds->{starts};
+	my $n = $is_long && has('slots') && $logical->{starts};
 	return !$n || $n & ($n - 1) || check_late_consumer();
 }
 
@@ -408,7 +408,7 @@ sub create_cluster
 			max_prepared_transactions => 30,
 			log_line_prefix           => '%m [%p] %e %q%a ',
 			$is_long        ? %RaftIncidents::settings      : (),
-			has('slots')    ? RaftFeeds::settings()         : (),
+			has('slots')    ? RaftLogical::settings()         : (),
 			has('neighbor') ? RaftNeighbor::settings($seed) : (),
 
 			# To start a worker every second, in six databases of each server, took a third of the processors' time.
@@ -445,9 +445,9 @@ sub start
 	RaftPolicies::create($cluster, 'transfers') if RaftFeatures::is_possible('row security');
 	return                                      if !has('slots') && !has('subscription');
 
-	$feeds   = RaftFeeds->new($cluster, qw(commands writes transfers));
-	$batches = RaftBatches->new($feeds) if has('subscription');
-	push @tables, @RaftFeeds::indexed;
+	$logical   = RaftLogical->new($cluster, qw(commands writes transfers));
+	$batches = RaftBatches->new($logical) if has('subscription');
+	push @tables, @RaftLogical::indexed;
 	return;
 }
 

@@ -797,7 +797,7 @@ core_first_after_compaction(Sim *sim)
  * committed here.  If we agree with its heartbeat, that says nothing about later entries.
  */
 static void
-core_leader_lacks_committed(Sim *sim)
+core_leader_misses_committed(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1, 1};
 	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
@@ -961,7 +961,7 @@ const SimTest core_tests[] = {
 	{"core_leader_unreachable", "unit", 0, 1, core_leader_unreachable},
 	{"core_many_writes", "unit", 0, 1, core_many_writes},
 	{"core_first_after_compaction", "unit", 0, 1, core_first_after_compaction},
-	{"core_leader_lacks_committed", "unit", 0, 1, core_leader_lacks_committed},
+	{"core_leader_misses_committed", "unit", 0, 1, core_leader_misses_committed},
 	{"core_refused_campaigns", "unit", 0, 5, core_refused_campaigns},
 	{"core_batch_of_one_step", "unit", 0, 1, core_batch_of_one_step},
 	{"core_lowered_timeout", "unit", 0, 1, core_lowered_timeout},

@@ -74,7 +74,7 @@ lead(Sim *sim)
 
 /* Lets time pass while both peers answer alike.  Returns true as soon as a transfer begins. */
 static bool
-hands_over_within(Solo *solo, RaftTime time, RaftIndex applied, RaftHealth health)
+transfers_within(Solo *solo, RaftTime time, RaftIndex applied, RaftHealth health)
 {
 	for (RaftTime end = solo->now + time; solo->now < end; solo->now += 50 * MS)
 		for (RaftNodeId peer = 2; peer <= 3; peer++)
@@ -163,9 +163,9 @@ health_moves_the_lead(Sim *sim)
 	Solo		solo = lead(sim);
 
 	apply(&solo, 2, true);
-	sim_check(sim, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY),
+	sim_check(sim, !transfers_within(&solo, 5 * T, 2, RAFT_HEALTHY),
 			  "to a peer that has not met the entry");
-	sim_check(sim, hands_over_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
+	sim_check(sim, transfers_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
 	solo.now += SOLO_TIMEOUT - MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	solo.now += MS;
@@ -175,9 +175,9 @@ health_moves_the_lead(Sim *sim)
 			  "a failed transfer is retried at once");
 
 	solo = lead(sim);
-	sim_check(sim, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING),
+	sim_check(sim, !transfers_within(&solo, 5 * T, 4, RAFT_LAGGING),
 			  "two lagging nodes take turns");
-	sim_check(sim, hands_over_within(&solo, MS, 4, RAFT_HEALTHY),
+	sim_check(sim, transfers_within(&solo, MS, 4, RAFT_HEALTHY),
 			  "a new leader that lags leads on");
 }
 
@@ -202,11 +202,11 @@ health_spares_a_serving_leader(Sim *sim)
 
 	for (RaftIndex visible = 6; visible < 26; visible++)
 	{
-		sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT / 2, 30, RAFT_HEALTHY),
+		sim_check(sim, !transfers_within(&solo, SOLO_TIMEOUT / 2, 30, RAFT_HEALTHY),
 				  "it hands over too soon");
 		apply(&solo, visible, false);
 	}
-	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 30, RAFT_HEALTHY),
+	sim_check(sim, transfers_within(&solo, 2 * MAX_LAG, 30, RAFT_HEALTHY),
 			  "it lags, and leads for ever");
 }
 
@@ -216,11 +216,11 @@ health_moves_a_halted_leader(Sim *sim)
 {
 	Solo		solo = lead_with_backlog(sim, 1);
 
-	sim_check(sim, !hands_over_within(&solo, 5 * T, 5, RAFT_HEALTHY),
+	sim_check(sim, !transfers_within(&solo, 5 * T, 5, RAFT_HEALTHY),
 			  "to a peer that has not applied the entry either");
-	sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT - MS, 6, RAFT_HEALTHY),
+	sim_check(sim, !transfers_within(&solo, SOLO_TIMEOUT - MS, 6, RAFT_HEALTHY),
 			  "it hands over too soon");
-	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it leads on");
+	sim_check(sim, transfers_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it leads on");
 }
 
 /* A leader that cannot serve clients hands over to a healthy peer, although that has applied less. */
@@ -233,10 +233,10 @@ health_moves_an_unavailable_leader(Sim *sim)
 								  .u.applied = {.visible = 5, .durable = 5, .unavailable = true}});
 	sim_check(sim, solo.status.health == RAFT_UNAVAILABLE, "it counts as healthy");
 	for (RaftHealth health = RAFT_LAGGING; health <= RAFT_STUCK; health++)
-		sim_check(sim, !hands_over_within(&solo, 5 * T, 5, health), "to a peer of health %d", health);
-	sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT / 2, 4, RAFT_HEALTHY),
+		sim_check(sim, !transfers_within(&solo, 5 * T, 5, health), "to a peer of health %d", health);
+	sim_check(sim, !transfers_within(&solo, SOLO_TIMEOUT / 2, 4, RAFT_HEALTHY),
 			  "to a peer that may not have noticed its trouble yet");
-	sim_check(sim, hands_over_within(&solo, SOLO_TIMEOUT, 4, RAFT_HEALTHY), "it leads on");
+	sim_check(sim, transfers_within(&solo, SOLO_TIMEOUT, 4, RAFT_HEALTHY), "it leads on");
 
 	/* such a peer applies its log, so it can drop entries */
 	solo = lead(sim);
@@ -278,7 +278,7 @@ health_spares_a_starting_leader(Sim *sim)
 
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
 								  .u.applied = {.visible = 1, .durable = 1, .starting = true}});
-	sim_check(sim, !hands_over_within(&solo, 10 * MAX_LAG, 5, RAFT_HEALTHY),
+	sim_check(sim, !transfers_within(&solo, 10 * MAX_LAG, 5, RAFT_HEALTHY),
 			  "a new leader takes its own start for lag");
 }
 
@@ -330,7 +330,7 @@ health_counts_indexes(Sim *sim)
 	solo = lead(sim);
 	applied.u.applied.unavailable = true;
 	solo_step(&solo, applied);
-	sim_check(sim, hands_over_within(&solo, 2 * SOLO_TIMEOUT, 5, RAFT_INDEXING),
+	sim_check(sim, transfers_within(&solo, 2 * SOLO_TIMEOUT, 5, RAFT_INDEXING),
 			  "an unavailable leader waits for its successor's index");
 }
 

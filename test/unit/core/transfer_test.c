@@ -223,7 +223,7 @@ transfer_resigns(Sim *sim)
 
 /* Ticks, and answers of node 2, until the leadership is handed over; returns how long that took. */
 static RaftTime
-until_handed_over(Solo *solo, RaftMessage answer)
+until_transferred(Solo *solo, RaftMessage answer)
 {
 	RaftTime	start = solo->now;
 
@@ -251,13 +251,13 @@ transfer_to_preferred(Sim *sim)
 	RaftTime	second;
 
 	answer.accepted.priority = 1;
-	first = until_handed_over(&solo, answer);
+	first = until_transferred(&solo, answer);
 	sim_check(sim, first >= 10 * SOLO_TIMEOUT, "it is preferred after %llu us",
 			  (unsigned long long) first);
-	second = until_handed_over(&solo, answer);	/* given up */
+	second = until_transferred(&solo, answer);	/* given up */
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 0 &&
 			  second <= 2 * SOLO_TIMEOUT, "it is not given up");
-	second += until_handed_over(&solo, answer);
+	second += until_transferred(&solo, answer);
 	sim_check(sim, second >= 10 * SOLO_TIMEOUT, "one that did not win is tried again after %llu us",
 			  (unsigned long long) second);
 

@@ -118,7 +118,7 @@ lead(Sim *sim)
 
 /* It takes no proposals, and hands over to the first data node that has all entries. */
 static void
-witness_hands_over(Sim *sim)
+witness_transfers_leadership(Sim *sim)
 {
 	Solo		solo = lead(sim);
 
@@ -209,7 +209,7 @@ witness_can_make_room(Sim *sim)
 const SimTest witness_tests[] = {
 	{"witness_campaigns_when_needed", "unit", 0, 1, witness_campaigns_when_needed},
 	{"witness_campaigns_if_nobody_asks", "unit", 0, 1, witness_campaigns_if_nobody_asks},
-	{"witness_hands_over", "unit", 0, 1, witness_hands_over},
+	{"witness_transfers_leadership", "unit", 0, 1, witness_transfers_leadership},
 	{"witness_keeps_entries", "unit", 0, 1, witness_keeps_entries},
 	{"witness_prefers_the_healthy", "unit", 0, 1, witness_prefers_the_healthy},
 	{"witness_gives_no_snapshot", "unit", 0, 1, witness_gives_no_snapshot},

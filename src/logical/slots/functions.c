@@ -1,0 +1,231 @@
+/*-------------------------------------------------------------------------
+ *
+ * functions.c
+ *	  Replacements of pg_create_logical_replication_slot() and the other SQL functions for slots.
+ *
+ * The planner calls these for every role (builtins/builtin_functions.c).  They work on failover slots for a
+ * role that sees positions, and otherwise call the original.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "logical/slots/internal.h"
+
+#include "access/htup_details.h"
+#include "catalog/pg_type.h"
+#include "funcapi.h"
+#include "nodes/makefuncs.h"
+#include "replication/builtins/builtin_functions.h"
+#include "session/termination.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/pg_lsn.h"
+#include "utils/resowner.h"
+
+RAFT_SQL_FUNCTION(raft_sql_create_slot);
+RAFT_SQL_FUNCTION(raft_sql_drop_slot);
+RAFT_SQL_FUNCTION(raft_sql_advance_slot);
+RAFT_SQL_FUNCTION(raft_sql_get_changes);
+RAFT_SQL_FUNCTION(raft_sql_peek_changes);
+
+/*
+ * Releases the acquired slot, and returns the row of its name, the first argument, and a position.
+ */
+static Datum
+release_slot(FunctionCallInfo fcinfo, XLogRecPtr position)
+{
+	Datum		values[] = {PG_GETARG_DATUM(0), LSNGetDatum(position)};
+	bool		nulls[lengthof(values)] = {false};
+	TupleDesc	type;
+
+	ReplicationSlotRelease();
+	(void) get_call_result_type(fcinfo, NULL, &type);
+	return HeapTupleGetDatum(heap_form_tuple(type, values, nulls));
+}
+
+/* Replaces pg_create_logical_replication_slot().  A failover slot ignores "twophase" and "failover". */
+Datum
+raft_sql_create_slot(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+	const char *name = NameStr(*PG_GETARG_NAME(0));
+	XLogRecPtr	position;
+
+	if (!raft_sees_positions())
+	{
+		Datum		result = original(fcinfo);
+
+		raft_failover_slot_warn_local(name);
+		return result;
+	}
+	CheckSlotPermissions();
+	FreeDecodingContext(raft_failover_slot_create(name, NameStr(*PG_GETARG_NAME(1)), PG_GETARG_BOOL(2),
+												  false, &position));
+	return release_slot(fcinfo, position);
+}
+
+/* Replaces pg_drop_replication_slot().  An operator need not be listed in order to drop a failover slot. */
+Datum
+raft_sql_drop_slot(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+
+	if (!raft_preloaded)
+		return original(fcinfo);
+	CheckSlotPermissions();
+	raft_failover_slot_drop(NameStr(*PG_GETARG_NAME(0)), false);
+	PG_RETURN_VOID();
+}
+
+/*
+ * Replaces pg_replication_slot_advance().  A role must not mix positions with this server's LSNs.
+ */
+Datum
+raft_sql_advance_slot(PG_FUNCTION_ARGS)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+	const char *name = NameStr(*PG_GETARG_NAME(0));
+	const RaftLocalSlot *slot = raft_local_slot_find(name);
+	const RaftFailoverSlot *failover_slot;
+	XLogRecPtr	target;
+
+	CheckSlotPermissions();
+	if (!raft_sees_positions() && (slot == NULL || !slot->is_for_failover_slot))
+		return original(fcinfo);
+	if (!raft_sees_positions())
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("replication slot \"%s\" belongs to a Raft group", name),
+				 errhint("Only the roles in \"raft_pg.replication_roles\" can advance it.")));
+	failover_slot = raft_failover_slot_acquire(name);
+	target = raft_current_position();
+	target = Min(target, PG_GETARG_LSN(1));
+	if (target < failover_slot->confirmed)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot advance replication slot to %X/%X, minimum is %X/%X",
+						LSN_FORMAT_ARGS(target), LSN_FORMAT_ARGS(failover_slot->confirmed))));
+	if (target > failover_slot->confirmed)
+		(void) raft_failover_slot_change(failover_slot, RAFT_FAILOVER_SLOT_ADVANCE, target);
+	return release_slot(fcinfo, target);
+}
+
+/* --- reading changes --- */
+
+/* A reader whose output is the result of an SQL function. */
+typedef struct RowReader
+{
+	RaftSlotReader reader;
+	ReturnSetInfo *result;
+	int64		rows_left;		/* begin no further transaction once this is used up */
+} RowReader;
+
+static void
+write_row(RaftSlotReader *reader, StringInfo data, TransactionId xid, bool is_last)
+{
+	RowReader  *rows = (RowReader *) reader;
+	text	   *copy = cstring_to_text_with_len(data->data, data->len);
+	Datum		values[] = {
+		LSNGetDatum(reader->position), TransactionIdGetDatum(xid), PointerGetDatum(copy)
+	};
+	bool		nulls[lengthof(values)] = {false};
+
+	tuplestore_putvalues(rows->result->setResult, rows->result->setDesc, values, nulls);
+	pfree(copy);
+	rows->rows_left--;
+}
+
+/* Decodes as much as the function's arguments ask for. */
+static void
+read_rows(RaftSlotReader *reader)
+{
+	RowReader  *rows = (RowReader *) reader;
+	ResourceOwner owner = CurrentResourceOwner;
+	RaftReadResult result = RAFT_READ_RECORD;
+
+	if (TupleDescAttr(rows->result->setDesc, 2)->atttypid == TEXTOID &&
+		reader->context->options.output_type !=OUTPUT_PLUGIN_TEXTUAL_OUTPUT)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("output plugin \"%s\" produces binary output",
+						NameStr(reader->failover_slot.plugin)),
+				 errhint("Use the function for binary changes.")));
+	while (result == RAFT_READ_RECORD && rows->rows_left > 0 && reader->done < reader->until)
+		result = raft_reader_next(reader);
+	CurrentResourceOwner = owner;	/* decoding uses subtransactions */
+	if (result == RAFT_READ_GAP)
+		raft_reader_report_gap(reader);
+}
+
+/* Converts an array of names and values into the list of DefElem that a plugin takes. */
+static List *
+parse_options(ArrayType *array)
+{
+	List	   *options = NIL;
+	Datum	   *words;
+	int			n;
+
+	deconstruct_array(array, TEXTOID, -1, false, TYPALIGN_INT, &words, NULL, &n);
+	if (n % 2 != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("each option needs a name and a value")));
+	for (int i = 0; i < n; i += 2)
+		options = lappend(options, makeDefElem(TextDatumGetCString(words[i]),
+											   (Node *) makeString(TextDatumGetCString(words[i + 1])), -1));
+	return options;
+}
+
+/*
+ * Advances the failover slot over what was read.  If the outcome of that is unknown, the client must get the
+ * rows all the same: they may then come again, but an error could lose them.
+ */
+static void
+consume(const RaftSlotReader *reader)
+{
+	RaftProposalResult result;
+
+	raft_client_protect_result();
+	result = raft_failover_slot_propose(&reader->failover_slot,
+										reader->done < reader->until ? RAFT_FAILOVER_SLOT_CONSUME : RAFT_FAILOVER_SLOT_ADVANCE,
+										raft_position_of(reader->done), RAFT_WAIT_APPLIED);
+	if (!raft_outcome_handed_over(result.outcome))
+		raft_proposal_check(raft_group_require(), &result);
+}
+
+/* Returns a slot's changes.  The arguments are (slot_name, upto_lsn, upto_nchanges, options). */
+static Datum
+read_changes(FunctionCallInfo fcinfo, bool consumes)
+{
+	PGFunction	original = raft_builtin_original(fcinfo);
+	RowReader	rows = {.reader.write = write_row,.result = (ReturnSetInfo *) fcinfo->resultinfo};
+
+	if (!raft_sees_positions() || PG_ARGISNULL(0) || PG_ARGISNULL(3))
+		return original(fcinfo);	/* which refuses these nulls */
+	CheckSlotPermissions();
+	InitMaterializedSRF(fcinfo, 0);
+	rows.rows_left = PG_ARGISNULL(2) || PG_GETARG_INT32(2) == 0 ? PG_INT64_MAX : PG_GETARG_INT32(2);
+	rows.reader.until = PG_ARGISNULL(1) || PG_GETARG_LSN(1) == InvalidXLogRecPtr ? PG_UINT64_MAX :
+		raft_index_at(PG_GETARG_LSN(1));
+	rows.reader.options = parse_options(PG_GETARG_ARRAYTYPE_P(3));
+	rows.reader.failover_slot = *raft_failover_slot_acquire(NameStr(*PG_GETARG_NAME(0)));
+	rows.reader.done = rows.reader.failover_slot.reached;
+	raft_reader_run(&rows.reader, read_rows);
+	if (consumes && rows.reader.done > rows.reader.failover_slot.reached)
+		consume(&rows.reader);
+	ReplicationSlotRelease();
+	return (Datum) 0;
+}
+
+/* Replaces pg_logical_slot_get_changes() and pg_logical_slot_get_binary_changes(). */
+Datum
+raft_sql_get_changes(PG_FUNCTION_ARGS)
+{
+	return read_changes(fcinfo, true);
+}
+
+/* Replaces pg_logical_slot_peek_changes() and pg_logical_slot_peek_binary_changes(). */
+Datum
+raft_sql_peek_changes(PG_FUNCTION_ARGS)
+{
+	return read_changes(fcinfo, false);
+}

@@ -1,0 +1,88 @@
+/*-------------------------------------------------------------------------
+ *
+ * messages.c
+ *	  Brings the messages of pg_logical_emit_message() to all nodes.
+ *
+ * A transactional message is a part of its write set (replication/writeset/events.c).  Any other
+ * must outlast a rollback, and so is an entry of its own.  Its data are the prefix, a zero byte,
+ * and the content.  Each node's applier copies them to the WAL, where only failover slots look for them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "logical/slots/internal.h"
+
+#include "replication/builtins/builtin_functions.h"
+#include "replication/writeset/events.h"
+#include "server/group/status.h"
+#include "server/tables/node.h"
+#include "session/growth.h"
+#include "session/stale_login.h"
+#include "utils/builtins.h"
+
+RAFT_SQL_FUNCTION(raft_sql_emit_message);
+
+/* Warns that the consumers of failover slots will not get a message, for this reason. */
+static void
+warn_undelivered(const char *detail)
+{
+	ereport(WARNING,
+			(errmsg("the replication slots of the Raft group will not deliver this message"),
+			 errdetail_internal("%s", detail)));
+}
+
+/*
+ * Has the group commit a message that is not transactional, or warns that this is impossible.  A cancel
+ * keeps its SQLSTATE: on one server, too, a canceled statement may have sent its message.
+ */
+static void
+propose_message(RaftGroup *group, const text *prefix, const bytea *content)
+{
+	StringInfoData data;
+	RaftProposalResult result;
+
+	if (group == NULL || raft_is_worker() || raft_group_role(group) != RAFT_LEADER)
+		warn_undelivered("Only a session on the leader can send one.");
+	else if (VARSIZE_ANY_EXHDR(prefix) + VARSIZE_ANY_EXHDR(content) >= (Size) raft_max_command_bytes())
+		warn_undelivered("It exceeds \"raft_pg.max_command_size\", and is not transactional.");
+	else
+	{
+		raft_login_confirm_name(raft_wait_timeout_ms);
+		initStringInfo(&data);
+		appendBinaryStringInfo(&data, text_to_cstring(prefix), VARSIZE_ANY_EXHDR(prefix) + 1);
+		appendBinaryStringInfo(&data, VARDATA_ANY(content), VARSIZE_ANY_EXHDR(content));
+		raft_propose(group, RAFT_ENTRY_MESSAGE, data.data, data.len, RAFT_WAIT_APPLIED,
+					 raft_wait_timeout_ms, &result);
+		if (result.interrupted != NULL)
+			ereport(ERROR, (errcode(ERRCODE_QUERY_CANCELED), errmsg_internal("%s", result.interrupted)));
+		raft_proposal_check(group, &result);
+	}
+}
+
+/* Replaces pg_logical_emit_message(), and calls the original.  A local write stays on this node. */
+Datum
+raft_sql_emit_message(PG_FUNCTION_ARGS)
+{
+	Datum		lsn;
+
+	raft_growth_begin(RAFT_RESERVE_GROWTH); /* hooks.c does that only for the original function */
+	lsn = raft_builtin_original(fcinfo) (fcinfo);
+	if (!raft_keeps_events() || raft_writes_are_local() || !raft_replicates_database())
+		return lsn;
+	if (PG_GETARG_BOOL(0) && !raft_is_worker())
+		raft_events_add_message(PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
+	else if (!PG_GETARG_BOOL(0) && raft_failover_slots_read() != NIL)
+		propose_message(raft_my_group(), PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
+	return lsn;
+}
+
+/* Applies a RAFT_ENTRY_MESSAGE.  raft_plugin_show_message() delivers it at the commit. */
+static void
+execute_message(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	if (item->entry.size == 0 || memchr(item->entry.data, '\0', item->entry.size) == NULL)
+		raft_report_damaged_entry(index, "Its message has no prefix.");
+	raft_marker_write_message(item->entry.data, item->entry.size);
+	run->events = RAFT_EVENTS_MESSAGE;
+}
+
+const RaftKind raft_message_kind = {RAFT_ENTRY_MESSAGE, NULL, execute_message, NULL};

@@ -1,0 +1,229 @@
+/*-------------------------------------------------------------------------
+ *
+ * operations.c
+ *	  Creates, opens and drops failover slots, for the replication protocol and for SQL.
+ *
+ * Whoever changes a failover slot has acquired the leader's slot for it, so these operations exclude each
+ * other as they do on one server.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "logical/slots/internal.h"
+
+#include "access/xact.h"
+#include "commands/dbcommands.h"
+#include "miscadmin.h"
+#include "replication/apply/blockers.h"
+#include "server/group/status.h"
+#include "server/proposal/read.h"
+#include "session/stale_login.h"
+#include "util/assert.h"
+#include "util/pg_private.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+
+/*
+ * Raises an ERROR unless this node leads, and waits until it has applied all that the group has
+ * committed.
+ *
+ * So raft.failover_slots has what earlier leaders did, and the WAL has every entry up to an earlier result
+ * of pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to it,
+ * relies on this.
+ */
+static void
+begin_operation(void)
+{
+	RaftGroup  *group = raft_group_require_data("logical decoding");
+	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
+
+	/* PostgreSQL does not release a slot after an error that a subtransaction has caught. */
+	if (MyReplicationSlot != NULL)
+		ReplicationSlotRelease();
+	raft_require_leader(group, deadline);
+	raft_login_confirm_name(raft_wait_timeout_ms);
+	(void) raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
+}
+
+/* Returns true if the failover slot, which may be NULL, exists and is not just left over from a session. */
+static bool
+is_alive(const RaftFailoverSlot *failover_slot)
+{
+	const RaftLocalSlot *slot;
+
+	return failover_slot != NULL && (!failover_slot->is_temporary ||
+									 ((slot = raft_local_slot_find(NameStr(failover_slot->name))) != NULL &&
+									  !slot->is_persistent));
+}
+
+/* --- creating --- */
+
+static void
+report_duplicate(const char *name)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DUPLICATE_OBJECT),
+			 errmsg("replication slot \"%s\" already exists", name)));
+}
+
+/*
+ * Raises an ERROR if a failover slot has this name.  Otherwise drops what the slot sync worker has not yet dropped of
+ * a former one: the worker that copies a table for a subscriber uses its name again right after a
+ * failover.
+ */
+static void
+claim_name(const char *name)
+{
+	bool		is_acquired = !is_alive(raft_failover_slot_find(name)) &&
+		raft_local_slot_acquire(name, false);
+
+	if (is_alive(raft_failover_slot_find(name)))
+		report_duplicate(name);
+	if (is_acquired)
+		raft_replication_slot_drop();
+}
+
+/*
+ * Returns the position of the new slot's consistent point.  That is the one before the first entry
+ * that commits later, so we make sure that there is such an entry.  Its marker may precede that
+ * point.
+ */
+static XLogRecPtr
+find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
+{
+	RaftMarker	marker = {0};
+	XLogRecPtr	end;
+
+	(void) raft_failover_slot_change(failover_slot, RAFT_FAILOVER_SLOT_ADVANCE, InvalidXLogRecPtr);
+	XLogFlush(end = raft_wal_end());
+	XLogBeginRead(wal, MyReplicationSlot->data.restart_lsn);
+	while (raft_marker_read(wal, &marker) != RAFT_WAL_ENTRY_COMMIT ||
+		   wal->ReadRecPtr < MyReplicationSlot->data.confirmed_flush)
+		raft_assert(wal->EndRecPtr < end);
+	raft_assert(marker.first > failover_slot->created);
+	return raft_position_of(marker.first - 1);
+}
+
+/*
+ * The failover slot enters the log first, so that every node keeps its WAL from there on.  It stays
+ * temporary until we know its position: after an error or a crash, the leader's slot sync worker drops it.
+ */
+LogicalDecodingContext *
+raft_failover_slot_create(const char *name, const char *plugin, bool is_temporary, bool has_snapshot,
+						  XLogRecPtr *position)
+{
+	RaftFailoverSlot failover_slot = {0};
+	const RaftFailoverSlot *stored;
+	LogicalDecodingContext *context;
+	RaftTerm	term;
+
+	raft_check_decoding_requirements();
+	raft_plugin_check(plugin);
+	begin_operation();
+	term = raft_group_term(raft_group_require());
+	claim_name(name);
+	raft_replication_slot_create(name, is_temporary ? RS_TEMPORARY : RS_EPHEMERAL);
+	namestrcpy(&failover_slot.name, name);
+	namestrcpy(&failover_slot.plugin, plugin);
+	failover_slot.created = raft_failover_slot_change(&failover_slot, RAFT_FAILOVER_SLOT_CREATE, InvalidXLogRecPtr);
+	if ((stored = raft_failover_slot_find(name)) != NULL && stored->created != failover_slot.created)
+		report_duplicate(name);
+
+	context = raft_local_slot_initialize(has_snapshot);
+	*position = find_first_position(&failover_slot, context->reader);
+
+	/* Another leader would have dropped the failover slot, and might have sent us a Raft snapshot. */
+	if (raft_group_term(raft_group_require()) != term)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the leader has changed while replication slot \"%s\" was being created",
+						name)));
+	raft_failover_slot_commit_change(&failover_slot, is_temporary ? RAFT_FAILOVER_SLOT_ADVANCE : RAFT_FAILOVER_SLOT_PERSIST, *position);
+	if (!is_temporary)
+		ReplicationSlotPersist();
+	return context;
+}
+
+void
+raft_failover_slot_warn_local(const char *name)
+{
+	if (raft_preloaded && raft_group_find(MyDatabaseId) != NULL)
+		ereport(WARNING,
+				(errmsg("replication slot \"%s\" exists only on this node of the Raft group", name),
+				 errhint("The slots of the roles in \"raft_pg.replication_roles\" survive a failover.")));
+}
+
+/* --- using --- */
+
+/* Raises the ERROR for a name that no failover slot of this database has. */
+static void
+report_no_failover_slot(const char *name)
+{
+	const RaftLocalSlot *slot = raft_local_slot_find(name);
+
+	if (slot == NULL || raft_local_slot_is_ours(slot))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("replication slot \"%s\" does not exist", name)));
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("replication slot \"%s\" does not belong to the Raft group of this database",
+					name),
+			 slot->is_for_failover_slot ? 0 :
+			 errhint("It has this server's LSNs.  Use it as a role that \"raft_pg.replication_roles\" does not list.")));
+}
+
+RaftFailoverSlot *
+raft_failover_slot_acquire(const char *name)
+{
+	RaftFailoverSlot *failover_slot;
+	bool		has_slot;
+
+	raft_check_decoding_requirements();
+	begin_operation();
+	has_slot = raft_local_slot_acquire(name, false);
+	if (!is_alive(failover_slot = raft_failover_slot_find(name)))
+		report_no_failover_slot(name);
+	if (failover_slot->is_lost)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("can no longer get changes from replication slot \"%s\"", name),
+				 errdetail("It has exceeded a limit such as \"max_slot_wal_keep_size\", or its Raft group has begun anew."),
+				 errhint("Drop the slot, create it again, and copy all rows.")));
+	if (!has_slot || raft_local_slot_find(name)->is_invalid)
+		raft_reader_report_gap(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached});
+	return failover_slot;
+}
+
+/* --- dropping --- */
+
+/*
+ * If the node is stopped, only its own slot is dropped, which is the way to free WAL without a
+ * majority.  A running slot sync worker would create that again.
+ */
+void
+raft_failover_slot_drop(const char *name, bool waits)
+{
+	const RaftLocalSlot *slot = raft_local_slot_find(name);
+	const RaftFailoverSlot *failover_slot;
+	bool		has_slot;
+
+	if (slot != NULL && slot->is_for_failover_slot && slot->database != MyDatabaseId &&
+		raft_group_find(slot->database) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("replication slot \"%s\" belongs to the Raft group of database \"%s\"",
+						name, get_database_name(slot->database)),
+				 errhint("Drop it in that database, on the leader.")));
+	if (raft_my_group() == NULL ||
+		(slot != NULL ? !raft_local_slot_is_ours(slot) : raft_failover_slot_find(name) == NULL))
+	{
+		ReplicationSlotDrop(name, !waits);
+		return;
+	}
+	begin_operation();
+	has_slot = raft_local_slot_acquire(name, waits);
+	if ((failover_slot = raft_failover_slot_find(name)) != NULL)
+		raft_failover_slot_commit_change(failover_slot, RAFT_FAILOVER_SLOT_DROP, InvalidXLogRecPtr);
+	if (has_slot)
+		raft_replication_slot_drop();
+}

@@ -1,0 +1,157 @@
+/*-------------------------------------------------------------------------
+ *
+ * node_status.c
+ *	  Both sides of raft.node_status(), by which a database says whether it belongs to a group.
+ *
+ * Before a server begins a group from its settings, it asks all of raft_pg.members, so that it does
+ * not begin a second one.  The starter (provisioning/starter.c) does that on an empty server, and
+ * raft_start() on one that has data.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "membership/membership.h"
+#include "membership/remote.h"
+#include "membership/node_status.h"
+#include "miscadmin.h"
+#include "server/group/node_label.h"
+#include "server/tables/preexisting_data.h"
+#include "utils/timestamp.h"
+#include "worker/initial_members.h"
+
+/*
+ * Like raft_members_now(), but never returns the configuration from before the group was formed to
+ * a node that has joined later.  Its log may begin there, and the starter would take it for an initial member.
+ */
+static int
+known_members(const RaftNodeRow *row, RaftGroupMember **members)
+{
+	int			n = raft_members_now(row, members);
+
+	return n > 0 && (*members)[0].log_id != 0 ? n :
+		raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
+								  VARSIZE(row->bootstrap) - VARHDRSZ, members);
+}
+
+bool
+raft_node_is_formed(const RaftNodeRow *row)
+{
+	RaftGroupMember *members;
+
+	return row->log_id != 0 || (known_members(row, &members) > 0 && members[0].log_id != 0) ||
+		strcmp(raft_initial_member_describe(row), "formed") == 0;
+}
+
+/*
+ * Returns a word, such as "empty" or "working", that says whether this database belongs to a
+ * group, for raft.node_status().  Fills in *row with the node's identity, and *log_id with the id that
+ * the group has recorded for the log of "member"; of two members with that name, the newer one
+ * counts.
+ */
+const char *
+raft_node_status(const char *member, RaftNodeRow *row, uint64 *log_id)
+{
+	RaftLeadership leadership = raft_my_leadership();
+	RaftGivenMembers listed;
+	RaftGroupMember *members;
+
+	if (raft_node_row_read(row))
+	{
+		const char *state = !raft_node_is_formed(row) ? "forming" : leadership.has_quorum ? "working" : "formed";
+
+		for (int i = known_members(row, &members) - 1; i >= 0 && *log_id == 0; i--)
+			*log_id = strcmp(members[i].name, member) == 0 ? members[i].log_id : 0;
+		return state;
+	}
+	if (raft_find_data() != NULL)
+		return "data";
+	if (raft_starts_from_settings(MyDatabaseId))
+		raft_describe_listed(NULL, row, &listed);
+	return "empty";
+}
+
+void
+raft_ask_node_status(const char *node, const RaftGivenMembers *members, RaftAnswer *answers)
+{
+	for (int i = 0; i < members->n; i++)
+	{
+		answers[i].name = members->item[i].name;
+		answers[i].conninfo = members->item[i].conninfo;
+		answers[i].check = RAFT_ACCEPT_ANY_SERVER;
+		answers[i].query = psprintf("SELECT * FROM " RAFT_SCHEMA ".node_status(%s)", raft_literal(node));
+	}
+	raft_ask_members(answers, members->n, node, raft_connect_timeout_ms);
+}
+
+bool
+raft_has_answered(const RaftAnswer *answer, int column, const char *value)
+{
+	return answer->error == NULL && strcmp(raft_answer_text(answer, column), value) == 0;
+}
+
+const char *
+raft_bootstrap_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
+{
+	if (answer->error != NULL)
+		return answer->is_not_ready ? "is not ready yet" :
+			answer->reached ? "cannot be asked" : "cannot be reached";
+	if (raft_has_answered(answer, NODE_STATUS_STATE, "formed"))
+		return "is a member";
+	if (raft_has_answered(answer, NODE_STATUS_STATE, "data"))
+		return "has objects or has left, and was not started by raft_start()";
+	if (!raft_has_answered(answer, NODE_STATUS_NODE, answer->name) ||
+		!raft_has_answered(answer, NODE_STATUS_GROUP, raft_group_id_text(wanted->group_id)))
+		return "has another \"raft_pg.node\" or other \"raft_pg.members\"";
+	if (strcmp(answer->name, wanted->node) == 0 &&
+		!raft_has_answered(answer, NODE_STATUS_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
+		return "is another server than this one";
+	return NULL;
+}
+
+/*
+ * Returns true if a member's answer shows that it belongs to a group.  One that is forming the listed
+ * group does not count: it cannot finish that without us, and will join instead.
+ */
+static bool
+is_in_group(const RaftAnswer *answer, const RaftNodeRow *wanted)
+{
+	if (raft_has_answered(answer, NODE_STATUS_STATE, "forming"))
+		return raft_bootstrap_obstacle(answer, wanted) != NULL;
+	return raft_has_answered(answer, NODE_STATUS_STATE, "formed") ||
+		raft_has_answered(answer, NODE_STATUS_STATE, "working");
+}
+
+/*
+ * Checks that this database may begin a group alone.  This server need not answer, since the
+ * members' role may not exist yet.
+ */
+void
+raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
+
+	raft_ask_node_status(wanted->node, members, answers);
+	for (const RaftAnswer *answer = answers; answer < answers + members->n; answer++)
+	{
+		bool		is_self = strcmp(answer->name, wanted->node) == 0;
+
+		if (answer->error != NULL && !is_self)
+			ereport(WARNING,
+					(errmsg("could not ask node \"%s\" whether it belongs to a Raft group", answer->name),
+					 errdetail_internal("%s", answer->error),
+					 errhint("If it is empty, it joins as soon as it can.")));
+		if (answer->error != NULL)
+			continue;
+		if (is_self != raft_has_answered(answer, NODE_STATUS_STARTED, psprintf(INT64_FORMAT, PgStartTime)))
+			ereport(ERROR,
+					(errcode(ERRCODE_CONFIG_FILE_ERROR),
+					 errmsg("this server is not node \"%s\" of \"raft_pg.members\"", wanted->node),
+					 errhint("Correct \"raft_pg.node\" or the list, and reload.")));
+		if (is_in_group(answer, wanted))
+			ereport(ERROR,
+					(errcode(RAFT_ERRCODE_PREEXISTING_DATA),
+					 errmsg("cannot begin a Raft group, because node \"%s\" belongs to one", answer->name),
+					 errhint("To join that group, empty this server.  To keep the data of this server instead, empty the others.")));
+	}
+}

@@ -8,6 +8,8 @@
 #ifndef RAFT_HOOKS_H
 #define RAFT_HOOKS_H
 
+#include "access/xact.h"
+
 /*
  * Installs the hooks.  Call this once, while the library is being preloaded.  "request" and
  * "startup" will be called from shmem_request_hook and shmem_startup_hook.
@@ -20,5 +22,8 @@ extern void raft_hooks_install(void (*request) (void), void (*startup) (void));
  * loads the library in time, for the access method of raft.log.
  */
 extern void raft_hooks_install_object_access(void);
+
+/* Passes an event of an XactCallback to all modules, in the order of commit_steps.c.  Only hooks.c calls this. */
+extern void raft_run_commit_steps(XactEvent event);
 
 #endif							/* RAFT_HOOKS_H */

@@ -54,6 +54,8 @@ prepare_fence(Applier *applier, RaftTerm term)
 	MemoryContext context = CurrentMemoryContext;
 	uint64		my_xid;
 
+	/* Only an applier whose state is current may let sessions write. */
+	Assert(term != 0 && !applier->suspended);
 	raft_group_set_starting(applier->group, true);
 	if (!raft_xids_are_ready(applier->group))
 		raft_xids_take_over(applier->group, term);
@@ -208,6 +210,9 @@ raft_applier_check_durable(Applier *applier)
 		return;
 	durable = applier->newest.end <= flushed ? applier->newest.index : applier->oldest.index;
 	raft_assert(durable <= applier->stored);
+
+	/* The log may drop entries up to "durable", so the commit that has their effects must be on disk. */
+	Assert(!XLogNeedsFlush(durable == applier->oldest.index ? applier->oldest.end : applier->newest.end));
 	raft_group_advance_durable(applier->group, durable);
 	applier->oldest = applier->newest;
 	if (applier->newest.index == durable)

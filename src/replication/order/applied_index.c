@@ -166,6 +166,7 @@ raft_applied_index_read(RaftApplied *applied, RaftIndex *upper_bound)
 		*upper_bound = 0;
 	if (raft_log_may_have_xids(raft_rel_file(log), applied->term))
 		add_entries(raft_rel_file(log), snapshot, applied, upper_bound);
+	Assert(applied->index >= stored);	/* the commits of sessions only add to it */
 	if (upper_bound != NULL)
 		*upper_bound = Max(*upper_bound, raft_applied_last(applied));
 	UnregisterSnapshot(snapshot);

@@ -262,5 +262,6 @@ raft_applying_acquire(RaftGroup *group)
 	ConditionVariableCancelSleep();
 	my_since = raft_now();
 	pg_atomic_write_u64(&group->applying->since, my_since);
+	Assert(pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_WANTED);
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_SNAPSHOT);
 }

@@ -65,6 +65,9 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 	meta.first_index = index + 1;
 	meta.commit = Max(meta.commit, index);
 	raft_log_fetch(writer, index, &entry);
+
+	/* Terms never decrease along a log, and none is later than the node's current term. */
+	Assert(entry.term >= meta.base_term && entry.term <= meta.term);
 	meta.base_term = entry.term;
 	meta.base_clock = entry.clock;
 	raft_log_plan(&meta, writer->limit);

@@ -234,6 +234,7 @@ raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n, const char *r
 		pg_atomic_write_u64(slot_of(shared, i), pos + (record - records));
 		record += raft_record_length((const uint8 *) record);
 	}
+	Assert(record == records + size);
 	pg_atomic_write_u64(slot_of(shared, next), end);
 	pg_atomic_write_u64(&shared->tail, end);
 	pg_write_barrier();
@@ -244,6 +245,9 @@ raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n, const char *r
 void
 raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos)
 {
+	Assert(index >= pg_atomic_read_u64(&shared->first_index) && index <= pg_atomic_read_u64(&shared->last_index));
+	Assert(pos <= pg_atomic_read_u64(&shared->tail));
+
 	pg_atomic_write_u64(&shared->last_index, index - 1);
 	pg_atomic_write_u64(&shared->tail, pos);
 	next_generation(shared);
@@ -262,6 +266,10 @@ raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos)
 void
 raft_ring_compact(RaftLogShared *shared, RaftIndex first_index, uint64 first_pos)
 {
+	/* Readers rely on the start of the log moving only forward. */
+	Assert(first_index >= pg_atomic_read_u64(&shared->first_index));
+	Assert(first_pos >= pg_atomic_read_u64(&shared->first_pos) && first_pos <= pg_atomic_read_u64(&shared->tail));
+
 	pg_atomic_write_u64(&shared->first_pos, first_pos);
 	pg_write_barrier();
 	pg_atomic_write_u64(&shared->first_index, first_index);

@@ -300,6 +300,8 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 		truncate_tail(writer, &meta, write->truncate_from);
 	check_write(&meta, write, records, size);
 
+	/* A node never changes its vote within a term (Raft paper, section 5.2). */
+	Assert(write->term > meta.term || meta.vote == 0 || write->vote == meta.vote);
 	meta.term = write->term;
 	meta.vote = write->vote;
 	meta.lease_length = write->lease_length;
@@ -322,11 +324,17 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	config_index = writer->config_index;
 	note_entries(&meta, &writer->config_index, write, records);
 	meta.commit = Max(meta.commit, Min(commit, meta.last_index));
+
+	/* The log has all committed entries that it has not dropped, and has dropped no others. */
+	Assert(meta.first_index - 1 <= meta.commit && meta.commit <= meta.last_index);
+	Assert(meta.first_pos <= meta.tail);
 	raft_meta_seal(&meta);
 	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, config_index, records,
 								   size);
 	writer->meta = meta;
 
+	/* The caller flushes up to writer->lsn before it acknowledges these entries. */
+	Assert(!XLogRecPtrIsInvalid(writer->lsn));
 	if (write->n_entries > 0)
 		raft_ring_append(writer->shared, write->first, write->n_entries, records, size);
 	raft_pages_end(saved);

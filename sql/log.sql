@@ -79,7 +79,7 @@ SELECT round(log_capacity / 1024.0 ^ 3) AS gigabytes, pg_relation_size('raft.log
 CREATE FUNCTION compacted() RETURNS boolean LANGUAGE plpgsql AS $$
     BEGIN
         FOR i IN 1..200 LOOP
-            IF raft_compact() > (SELECT last_index FROM pg_stat_raft) THEN RETURN true; END IF;
+            IF raft.compact() > (SELECT last_index FROM pg_stat_raft) THEN RETURN true; END IF;
             PERFORM pg_sleep(0.05);
         END LOOP;
         RETURN false;
@@ -89,7 +89,7 @@ SELECT count(*) FROM raft.log;
 SELECT raft_propose('after that') AS first \gset
 SELECT convert_from(command, 'UTF8') AS command FROM raft.log;
 SELECT raft_stop();
-SELECT raft_compact();
+SELECT raft.compact();
 SELECT node FROM raft_start();
 SELECT raft_propose('after the start') - :first AS place;
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upkeep.c
- *	  raft_repair(), which replaces this node's data by a snapshot, and raft_compact(), which
+ *	  raft_repair(), which replaces this node's data by a snapshot, and raft.compact(), which
  *	  drops the log entries that no member needs.
  *
  * The snapshot worker and the node worker do these things.  The session only asks them to, and
@@ -115,7 +115,7 @@ raft_repair_node(const char *source)
 	return index;
 }
 
-/* --- raft_compact() --- */
+/* --- raft.compact() --- */
 
 /* Asks the node worker to compact the log, waits until it has, and returns the first index left. */
 RaftIndex
@@ -125,7 +125,7 @@ raft_compact_log(void)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	uint32		request;
 
-	PreventCommandDuringRecovery("raft_compact()");
+	PreventCommandDuringRecovery("raft.compact()");
 	group = raft_group_require();
 	request = raft_compaction_request(group);
 	ConditionVariablePrepareToSleep(&group->state_cv);

@@ -31,8 +31,8 @@ COMMENT ON COLUMN raft.log.node_id
 COMMENT ON COLUMN raft.log.proposed_at IS 'when the leader appended the entry, by its own clock';
 COMMENT ON COLUMN raft.log.command IS 'command as proposed';
 
-CREATE FUNCTION @extschema@.raft_compact() RETURNS bigint
+CREATE FUNCTION raft.compact() RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_compact' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_compact()
+COMMENT ON FUNCTION raft.compact()
     IS 'drops all entries of this node''s log that no member needs any more, and returns the '
        'index of the first one that is left';

@@ -122,16 +122,6 @@ extern void raft_interrupts_hold(uint32 holdoffs);
 /* Returns the names (char *) of this session's custom settings that any role may set. */
 extern List *raft_custom_setting_names(void);
 
-/*
- * Makes the custom settings for which the callback returns true undefined, so that
- * current_setting() fails or returns NULL for them.  This affects only placeholders, which no
- * library has defined, and not those set with PGC_S_OVERRIDE.  That lasts until
- * raft_placeholders_show() is called, or the current memory context is reset.
- */
-extern void raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg),
-								   const void *arg);
-extern void raft_placeholders_show(void);
-
 /* Changes attstorage of a column, numbered from 0, in this process's relcache entry alone. */
 extern void raft_set_cached_storage(Relation relation, int column, char storage);
 

@@ -61,7 +61,7 @@ ok($cluster->wait_same_state, 'all three hold the same');
 # A member that is away gets three quarters of the log.  One that is joining gets more, because it
 # would have to take its snapshot again.
 $cluster->start_spares('d');
-$cluster->wait_for($leader, 'SELECT raft_compact() > last_index FROM raft_state()');
+$cluster->wait_for($leader, 'SELECT raft.compact() > last_index FROM raft_state()');
 my $joining = RaftInjection->new($cluster, 'd');
 $joining->set('opening', 'wait');
 $cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', $leader));

@@ -249,7 +249,7 @@ run('d', join ';', map { "UPDATE large SET n = -n WHERE n % 10 = $_" } 0 .. 9);
 $cluster->eventually(
 	'the log drops what the backup lacks',
 	sub {
-		run('d', 'SELECT raft_compact()');
+		run('d', 'SELECT raft.compact()');
 		run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
 	});
 run(standby('e'), 'SELECT pg_promote(); ' . join_call('e'));

@@ -61,7 +61,7 @@ my $before = $cluster->value($leader, $row);
 insert(20);
 is($cluster->value($leader, $row), $before, 'commits of sessions do not update raft.applied');
 cmp_ok(
-	$cluster->value($leader, 'SELECT raft_compact()'),
+	$cluster->value($leader, 'SELECT raft.compact()'),
 	'<=',
 	(split ' ', $before)[0] + 1,
 	'the log keeps the entries that raft.applied does not cover yet');

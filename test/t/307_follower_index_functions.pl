@@ -164,9 +164,9 @@ $stranger->close;
 # The calls without arguments are folded, in the index and in the plan of the outer function.
 must(
 	q{CREATE FUNCTION tenant() RETURNS text IMMUTABLE
-		RETURN coalesce(current_setting('app.tenant', true), 'none')},
+		RETURN coalesce(nullif(current_setting('app.tenant', true), ''), 'none')},
 	function('tag(int)',     '$1 || public.tenant()'),
-	function('any_of(text)', q{coalesce(current_setting('app.' || $1, true), 'none')}),
+	function('any_of(text)', q{coalesce(nullif(current_setting('app.' || $1, true), ''), 'none')}),
 	'CREATE TABLE doc (i int); CREATE TABLE pick (name text)',
 	'CREATE INDEX doc_tag ON doc (tag(i)); CREATE INDEX doc_tenant ON doc ((i::text || tenant()))',
 	'CREATE INDEX pick_any ON pick (any_of(name))');

@@ -68,7 +68,7 @@ sub compacts_to
 	return $cluster->wait_until(
 		"the log of $name to begin at $first",
 		sub {
-			$cluster->value($name, 'SELECT raft_compact()');
+			$cluster->value($name, 'SELECT raft.compact()');
 			$cluster->value($name, 'SELECT first_index FROM pg_stat_raft') == $first;
 		});
 }
@@ -155,7 +155,7 @@ set('max_log_size', '1MB', $one, $two);
 set('wait_timeout', '4s', $leader);
 $cluster->becomes(
 	[ $one, $two ],
-	q{SELECT raft_compact() * 0 + pg_relation_size('raft.log')},
+	q{SELECT raft.compact() * 0 + pg_relation_size('raft.log')},
 	1 << 20, 'two members get smaller logs');
 $id++;
 is(error(insert(1500)), '54000', 'a transaction that no majority can store is refused');

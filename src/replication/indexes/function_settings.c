@@ -322,7 +322,7 @@ set_unprivileged(void *item)
 								 raft_may_begin_subtransaction() ? ERROR : WARNING, false);
 }
 
-/* Removes a string from a list and frees it.  Returns false if the list lacks it. */
+/* Removes a string from a list and frees it.  Returns false if the list does not have it. */
 static bool
 remove_string(List **list, const char *string)
 {
@@ -399,17 +399,22 @@ find_item(const List *items, const char *name)
 }
 
 /*
- * Returns true if the custom setting "name" was undefined in the leader's session, according to
- * "items", the list of settings that the leader has sent.  That is so if the list has the name
- * without a value, or lacks the name and contains "*".  This is the callback for
- * raft_placeholders_hide().
+ * Empties the custom settings that were undefined in the leader's session.  "items" is the list of settings that
+ * the leader has sent: it has such a name without a value, or does not have the name and contains "*".
+ *
+ * We cannot make them undefined, because PostgreSQL never removes a placeholder: even RESET leaves an empty string.
  */
-static bool
-is_undefined(const char *name, const void *items)
+static void
+empty_undefined_settings(const List *items)
 {
-	const char *rest = find_item(items, name);
+	foreach_ptr(const char, name, raft_custom_setting_names())
+	{
+		const char *rest = find_item(items, name);
 
-	return rest != NULL ? *rest == '\0' : find_item(items, "*") != NULL;
+		if ((rest != NULL ? *rest == '\0' : find_item(items, "*") != NULL) &&
+			(GetConfigOptionFlags(name, false) & GUC_CUSTOM_PLACEHOLDER) != 0)
+			set_value(name, "");
+	}
 }
 
 const char *
@@ -437,7 +442,6 @@ raft_index_settings_use(const char *settings, Relation table, const char *path)
 		if (old != NULL)
 			pfree(old);
 	}
-	raft_placeholders_show();
 	foreach_ptr(const char, item, items)
 	{
 		const char *value = strchr(item, '=');
@@ -459,7 +463,7 @@ raft_index_settings_use(const char *settings, Relation table, const char *path)
 			set_value(formats[i][0], formats[i][1]);
 	}
 	if (has_undefined)
-		raft_placeholders_hide(is_undefined, items);
+		empty_undefined_settings(items);
 	return path;
 }
 

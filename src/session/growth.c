@@ -3,9 +3,10 @@
  * growth.c
  *	  Refuses statements that would use up the disk's reserve for WAL.
  *
- * See util/disk_reserve.c for the reason.  One statement can fill any disk, and PostgreSQL has no hook
- * for the extension of a file.  So while a statement that writes is running, a timer looks at the disk, and
- * cancels the statement as statement_timeout would.  We then give that error the SQLSTATE of a full disk.
+ * We keep some disk space free so that the server can always write WAL; util/disk_reserve.c says why.  One
+ * statement can fill any disk, and PostgreSQL has no hook for the extension of a file.  So while a statement that
+ * writes is running, a timer looks at the disk, and cancels the statement as statement_timeout would.  We then
+ * give that error the SQLSTATE of a full disk.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,12 +28,15 @@
 /* Our timer; MAX_TIMEOUTS until it is registered.  After an error, PostgresMain() disables it. */
 static TimeoutId timer = MAX_TIMEOUTS;
 
-/* These are valid while the timer is active. */
+/* While the timer is active: the reserve that it enforces, and whether it has canceled the statement. */
 static volatile RaftDiskReserve watched_reserve;
 static volatile XLogRecPtr start_position;	/* the WAL's insert position when the timer was enabled */
 static volatile sig_atomic_t has_canceled;
 
-/* True during a commit, which the timer can outlive in a procedure or in CREATE INDEX CONCURRENTLY. */
+/*
+ * True during a commit, which we must not cancel. The timer can still be active then, since a procedure or CREATE
+ * INDEX CONCURRENTLY commits in the middle of its statement.
+ */
 static volatile sig_atomic_t is_committing = false;
 
 /* Returns true if the timer is watching the current statement. */
@@ -43,8 +47,9 @@ is_watching(void)
 }
 
 /*
- * Timeout handler: cancels the statement if the disk is low.  GetXLogInsertRecPtr() takes a spinlock, so we
- * go by our own last WAL record instead.
+ * Timeout handler that cancels the statement if the disk has less free space than the reserve. A signal handler
+ * must not call GetXLogInsertRecPtr(), which takes a spinlock, so we use the position of our own last WAL record
+ * instead.
  */
 static void
 check_disk(void)
@@ -54,7 +59,10 @@ check_disk(void)
 		has_canceled = QueryCancelPending = InterruptPending = true;
 }
 
-/* Returns true if the client's statement is DROP or TRUNCATE, whose triggers may write an audit table. */
+/*
+ * Returns true if the client's statement is DROP or TRUNCATE. These free disk space, so we allow them on a nearly
+ * full disk, even if their triggers write rows, say to an audit table.
+ */
 static bool
 is_making_room(void)
 {
@@ -64,8 +72,8 @@ is_making_room(void)
 }
 
 /*
- * Returns true if the current statement of this process must respect the reserve.  All databases of a
- * member are concerned, since a local one can fill the disk, too.
+ * Returns true if the current statement of this process must leave the disk's reserve for WAL alone. That applies
+ * to all databases of a member's server, since one that is not replicated can fill the disk, too.
  */
 static bool
 is_restricted(void)
@@ -74,8 +82,11 @@ is_restricted(void)
 }
 
 /*
- * DDL writes little, but a replication slot may keep the WAL of any number of statements.  It gets the
- * smaller reserve, because it can be a part of the remedy.  ALTER SYSTEM writes no WAL.
+ * Refuses REINDEX and DDL if the disk is nearly full.
+ *
+ * DDL writes little, but a replication slot may retain the WAL of any number of statements. We require only the
+ * smaller reserve for DDL, because the administrator may need DDL to free space. ALTER SYSTEM is exempt, since it
+ * writes no WAL.
  */
 void
 raft_growth_before_statement(Node *statement)
@@ -128,7 +139,7 @@ raft_growth_explain_cancel(void)
 	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !has_canceled)
 		return;
 
-	/* An EXCEPTION block may catch the error, and must not be canceled in turn. */
+	/* Stop the timer. An EXCEPTION block may catch the error, and we must not cancel its handler, too. */
 	disable_timeout(timer, false);
 	QueryCancelPending = false;
 	(void) raft_errdisk_is_low();
@@ -143,7 +154,7 @@ raft_growth_xact_event(XactEvent event)
 	else if (event == XACT_EVENT_ABORT && is_watching())
 		disable_timeout(timer, false);
 
-	/* A subscription writes its rows without a statement. */
+	/* A subscription's worker writes its rows without any statement, so check the disk at its commit. */
 	if (is_committing && IsLogicalWorker() && raft_writeset_exist())
 		raft_disk_require(RAFT_RESERVE_GROWTH);
 }

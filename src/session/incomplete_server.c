@@ -4,11 +4,12 @@
  *	  Refuses backups of a server that does not have the group's data, and warns those who log in.
  *
  * A standby that pg_basebackup is still making accepts no connections.  A new member does, and login.c
- * admits operators, so that they can watch the copy.  But backups are taken by such roles, too.  They
- * would succeed without the data, and the nightly job would then expire a good backup.  The same goes for
- * a witness, which never has data.
+ * admits operators, so that they can watch the copy.  But backups are taken by such roles, too.  Such a backup
+ * would succeed without the data, and the nightly job would then expire a good backup.  The same goes for a
+ * witness, which never has data.
  *
- * pg_dump needs only its own database to be complete.  pg_dumpall and physical backups need all.
+ * pg_dump needs only its own database to be complete.  pg_dumpall and physical backups need all databases to be
+ * complete.
  *
  *-------------------------------------------------------------------------
  */
@@ -40,19 +41,19 @@
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
-/* How long a backup waits for a database that is just arriving. */
+/* How long a backup waits for a database that is about to be copied to this server. */
 #define BACKUP_PATIENCE_MS	2000
 
-/* True if the session's database lacked its data when we last looked. */
+/* True if the session's database did not have its group's data when we last checked. */
 static bool was_missing_data = false;
 
-/* True if the client has called itself pg_dumpall, and has not been checked yet. */
+/* True if the client's application_name is pg_dumpall, and we have not yet checked that no data is missing. */
 static bool is_dumpall = false;
 
-/* In a physical WAL sender, what the server lacked at the login; NULL if nothing. */
+/* In a physical WAL sender, a sentence that says what data was missing at the login; NULL if none was. */
 static const char *missing_at_login = NULL;
 
-/* --- what this server lacks --- */
+/* --- what this server is missing --- */
 
 /* Returns true if the node of this database is a witness. */
 static bool
@@ -64,8 +65,11 @@ is_witness(Oid database)
 }
 
 /*
- * The starter works on one database at a time.  With a list in raft_pg.databases, the others may still
- * be waiting for it, so we look into the current one ourselves.
+ * Returns true if the database should have a group's data, but does not.
+ *
+ * The starter worker, which makes databases join their groups, handles one database at a time. If
+ * raft_pg.databases is a list, our own database may still be waiting for its turn, and has no label yet. So we
+ * check ourselves whether it is empty.
  */
 bool
 raft_database_is_missing_data(Oid database)
@@ -81,7 +85,7 @@ raft_database_is_missing_data(Oid database)
 		 raft_find_user_object() == NULL);
 }
 
-/* Returns a sentence that says why a database with this name lacks its data. */
+/* Returns a sentence that says why this database does not have its group's data. */
 static char *
 describe_missing_data(Oid database, const char *name)
 {
@@ -89,7 +93,7 @@ describe_missing_data(Oid database, const char *name)
 					_("Database \"%s\" has not been copied to this server yet."), name);
 }
 
-/* Returns true if the starter has yet to create one of the databases that raft_pg.databases lists. */
+/* Returns true if the starter worker has yet to create one of the databases that raft_pg.databases lists. */
 static bool
 is_missing_listed_database(void)
 {
@@ -106,12 +110,12 @@ is_missing_listed_database(void)
 }
 
 /*
- * Returns a sentence that says what this server lacks of its groups' data, or NULL if it has all.
+ * Returns a sentence that says which of its groups' data this server is missing, or NULL if it has everything.
  *
- * A database that is being created or dropped does not count, since a backup of one server need not have
- * it either.  The reconciler tells us if the others have finished creating it.  We ask that first, because
- * the database may become ready while we look.  Nor does the witness of a single database count, which may
- * be a guest on a server with other duties.
+ * We ignore a database that is being created or dropped, since a backup of a single server need not have it
+ * either. The reconciler worker tells us if the other servers have finished creating it. We read that flag first,
+ * because the database may become ready while we scan pg_database. We also ignore a witness unless the whole
+ * server is replicated, because the witness of a single database may run on a server that has other duties.
  */
 static const char *
 find_missing_data(void)
@@ -132,7 +136,7 @@ find_missing_data(void)
 			return describe_missing_data(database->oid, NameStr(database->datname));
 	}
 
-	/* The reconciler's last word is void if this server has left the group since. */
+	/* Disregard the reconciler's last report if this server has left the group since. */
 	if (raft_replicates_server() ? is_missing_database && raft_database_is_member(raft_find_database(RAFT_MAIN_DATABASE)) :
 		is_missing_listed_database())
 		return _("A database of the group has not been created on this server yet.");
@@ -155,9 +159,9 @@ may_be_missing_data(void)
 }
 
 /*
- * Like find_missing_data(), for a backup.  If this server has its main database, we first wait a little.  A new
- * database usually arrives in a moment, and a new server knows of the others only when its reconciler has
- * read raft.databases.
+ * Like find_missing_data(), but for a backup: if this server already has the data of the main database, we first
+ * wait a little for the rest. A new database usually arrives in a moment, and a new server knows of the other
+ * databases only when its reconciler worker has read raft.databases.
  */
 static const char *
 find_missing_data_for_backup(void)
@@ -172,7 +176,7 @@ find_missing_data_for_backup(void)
 
 /* --- backups --- */
 
-/* Raises ERROR 55000 with this detail, unless it is NULL. */
+/* Refuses a backup with ERROR 55000, unless "missing", which says what data is missing, is NULL. */
 static void
 refuse_backup(const char *missing)
 {
@@ -185,9 +189,11 @@ refuse_backup(const char *missing)
 }
 
 /*
- * Sees the type of each message that a physical WAL sender is about to send, and fails BASE_BACKUP at
- * its first one, the RowDescription of the start position.  There is no hook for replication commands.
- * We let the others pass, so that pg_receivewal can go on.
+ * Makes BASE_BACKUP fail on a server that was missing data at the login.
+ *
+ * PostgreSQL has no hook for replication commands, so we have this function called with the type of each message
+ * that a physical WAL sender is about to send. The first message of BASE_BACKUP is the RowDescription of the start
+ * position. Other commands are allowed, so that pg_receivewal still works.
  */
 static bool
 intercept_message(char type)
@@ -198,8 +204,10 @@ intercept_message(char type)
 }
 
 /*
- * As check_dump() in replication/indexes/writers.c does, we take any read-only transaction with a single
- * MVCC snapshot for a dump.  That snapshot may be older than the end of the copy, so we go by what we saw
+ * Refuses a query of pg_dump or pg_dumpall if data is missing.
+ *
+ * Like check_dump() in replication/indexes/writers.c, we assume that any read-only transaction with a single MVCC
+ * snapshot is a dump. That snapshot may have been taken before the data arrived, so we use the state that we saw
  * before the previous query.
  */
 void
@@ -217,9 +225,11 @@ raft_incomplete_before_query(void)
 }
 
 /*
- * pg_dumpall has no transaction by which we could know it, and PGAPPNAME may hide its name.  So we also
- * look for its query of the roles, which reads their comments under an empty search_path.  pg_dump does
- * the same for its database's comment, but within its transaction.
+ * Refuses pg_backup_start() and pg_dumpall if data is missing.
+ *
+ * pg_dumpall has no transaction by which we could recognize it, and PGAPPNAME may hide its name. So we also look
+ * for its query of the roles, which calls shobj_description() under an empty search_path. pg_dump makes the same
+ * call for its database's comment, but within a transaction block.
  */
 void
 raft_incomplete_before_call(Oid function)
@@ -233,9 +243,11 @@ raft_incomplete_before_call(Oid function)
 /* --- the login --- */
 
 /*
- * We do this when InitPostgres() commits, because a client gets no warnings during its authentication.
- * Most logins go to the leader, which we do not search for an incomplete database: it hands over if it
- * has one.
+ * Warns an operator who logs in to a server that is missing data, and prepares the checks for backups.
+ *
+ * We do this when InitPostgres() commits, because a client gets no warnings during its authentication. To keep
+ * most logins cheap, we do not search a leader for incomplete databases: a leader that has one transfers the
+ * leadership.
  */
 void
 raft_incomplete_xact_event(XactEvent event)
@@ -261,7 +273,7 @@ raft_incomplete_xact_event(XactEvent event)
 			missing = find_missing_data();
 	}
 
-	/* On a witness that is no news. */
+	/* Do not warn if the whole server is a witness, which is expected to have no data. */
 	if (missing != NULL && !(raft_replicates_server() && is_witness(raft_find_database(RAFT_MAIN_DATABASE))))
 		ereport(WARNING_CLIENT_ONLY,
 				(errcode(ERRCODE_WARNING),

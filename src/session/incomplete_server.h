@@ -18,15 +18,18 @@
 extern bool raft_database_is_missing_data(Oid database);
 
 /*
- * At the commit that ends a client's login, sends a WARNING if this server is still being filled, and
- * prepares the checks below.  A physical WAL sender will then answer BASE_BACKUP with ERROR 55000.
+ * At the commit that ends a client's login, sends a WARNING if this server is still missing data, and prepares the
+ * checks below.  A physical WAL sender will then answer BASE_BACKUP with ERROR 55000.
  */
 extern void raft_incomplete_xact_event(XactEvent event);
 
-/* Called before each query.  Raises ERROR 55000 if it is part of a dump that would lack data. */
+/* Called before each query. Raises ERROR 55000 if it is part of a dump from which data would be missing. */
 extern void raft_incomplete_before_query(void);
 
-/* Called before a function is executed.  Raises the same error for pg_dumpall and pg_backup_start(). */
+/*
+ * Called before a function is executed. Raises ERROR 55000 for pg_dumpall and pg_backup_start() if this server is
+ * missing data.
+ */
 extern void raft_incomplete_before_call(Oid function);
 
 #endif							/* RAFT_SESSION_INCOMPLETE_SERVER_H */

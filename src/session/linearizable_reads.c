@@ -15,7 +15,7 @@
  * The statement has also been parsed and planned by then, and has locked its tables.  So:
  *
  * - If the applier needs one of the locks, the first statement of a transaction releases them.
- *	 A later one fails with 40001, because the locks of earlier statements must be kept.
+ *	 A later statement fails with 40001, because the locks of earlier statements must be kept.
  * - If the locks were released, or the new snapshot shows DDL that the plan may not know, the
  *	 statement is planned again (replan.c).  Where that is impossible, it fails with 40001.
  *
@@ -47,27 +47,27 @@
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
 
-/* A statement fails if DDL has made so many of its new plans out of date. */
+/* We plan a statement again at most this many times. If DDL outdates all these plans, the statement fails. */
 #define MAX_PLANS	20
 
 /*
- * True while we plan a client's statement, or run ExecutorStart() for it.  Queries that start
- * meanwhile are nested in a function, and must keep their MVCC snapshots.
+ * True while we plan a client's statement, or run ExecutorStart() for it.  Queries that start during that time are
+ * nested in a function, and must keep their MVCC snapshots.
  */
 static bool starting = false;
 
 /* The last transaction that has executed anything that may take locks. */
 static LocalTransactionId last_user_of_locks = InvalidLocalTransactionId;
 
-/* True if the statement that waits has released its locks, and so must not use its plan. */
+/* True if the current statement has released its locks while it waited for the group, and so needs a new plan. */
 static bool is_unlocked;
 
 /* The last DDL whose invalidations this session is known to have processed. */
 static struct
 {
-	RaftIndex	index;			/* its index, from raft.defined */
-	TimestampTz since;			/* portals that were created earlier may not know it */
-	uint64		invalidations;	/* SharedInvalidMessageCounter when it was still the last */
+	RaftIndex	index;			/* its log index, from raft.defined */
+	TimestampTz since;			/* older portals may have plans from before this DDL */
+	uint64		invalidations;	/* SharedInvalidMessageCounter when we last saw no newer DDL */
 }			known_ddl;
 
 /*
@@ -120,7 +120,10 @@ refuse_plan(void)
 
 /* --- locks --- */
 
-/* Notes that the transaction executes something, and returns true if it has not done so before. */
+/*
+ * Notes that the transaction executes something that may take locks. Returns true if this is the first time in
+ * this transaction.
+ */
 static bool
 note_use_of_locks(void)
 {
@@ -138,9 +141,10 @@ raft_linearizable_before_call(void)
 }
 
 /*
- * Releases the locks of a transaction's first statement if they block the applier; a RaftLockCheck.
- * Those of the first plan belong to the transaction, and those of later plans to the portal.  Raises
- * ERROR 40001 if that does not help, or if another portal may rely on the locks.
+ * A RaftLockCheck callback that releases the locks of a transaction's first statement if the applier is waiting
+ * for one of them. The locks of the statement's first plan belong to the transaction's resource owner, and those
+ * of later plans to the portal's. Raises ERROR 40001 if we have released them before and still block the applier,
+ * if the transaction has an xid, or if another portal may rely on the locks.
  */
 static void
 yield_to_applier(RaftGroup *group)
@@ -166,11 +170,12 @@ yield_to_applier(RaftGroup *group)
 /* --- plans --- */
 
 /*
- * Pushes a new active snapshot, processes invalidations, and returns the index of the last DDL,
- * which is no older than any that the snapshot shows.
+ * Pushes a new active MVCC snapshot, processes invalidations, and returns the log index of the last DDL. No DDL
+ * that the snapshot shows is newer than that.
  *
- * Usually we need not read raft.defined.  DDL sends invalidations just after it has become visible,
- * and the applier is still busy in between.
+ * Usually we need not read that index from table raft.defined. The applier sends invalidations just after DDL has
+ * become visible, and counts itself as busy until then. So if it is idle and we have received no invalidations,
+ * there is no new DDL.
  */
 static RaftIndex
 push_snapshot(RaftGroup *group)
@@ -193,8 +198,8 @@ push_snapshot(RaftGroup *group)
 }
 
 /*
- * Returns a new plan for the statement, which knows the DDL up to this index, or raises an ERROR.
- * The invalidations of that DDL must have been sent.
+ * Returns a new plan for the statement, which reflects all DDL up to log index "ddl", or raises an ERROR. The
+ * applier must already have sent the invalidations of that DDL.
  */
 static PlannedStmt *
 plan_again(PlannedStmt *planned, RaftIndex ddl)
@@ -242,7 +247,7 @@ catch_up(RaftGroup *group, PlannedStmt *planned, bool is_first)
 			refuse_plan();
 		PopActiveSnapshot();
 
-		/* The applier publishes its progress when it has sent the invalidations. */
+		/* Wait for the DDL's invalidations: the applier publishes its progress only after it has sent them. */
 		if (ddl > raft_group_visible(group))
 			(void) raft_read_barrier_with_locks(group, deadline, check);
 		planned = plan_again(planned, ddl);
@@ -284,7 +289,7 @@ raft_linearizable_executor_start(ExecutorStart_hook_type next, QueryDesc *query,
 	PG_END_TRY();
 }
 
-/* Executes a client's utility statement that may read tables, when this node has caught up. */
+/* Waits until this node has caught up, and then executes a client's utility statement that may read tables. */
 static void
 read_by_utility(RaftGroup *group, const RaftUtility *call, bool is_first)
 {

@@ -23,7 +23,10 @@ extern void raft_linearizable_executor_start(ExecutorStart_hook_type next, Query
 											 int eflags);
 extern void raft_linearizable_utility(const RaftUtility *call);
 
-/* Notes a call by the fast-path protocol, which may take locks.  For OAT_FUNCTION_EXECUTE. */
+/*
+ * Called for OAT_FUNCTION_EXECUTE. If the function is called by the fast-path protocol, notes that the transaction
+ * may now hold locks, which a later linearizable read must not release.
+ */
 extern void raft_linearizable_before_call(void);
 
 #endif							/* RAFT_LINEARIZABLE_READS_H */

@@ -26,9 +26,9 @@ extern void raft_client_login(struct Port *port, int status);
 extern bool raft_is_operator(Oid user);
 
 /*
- * Changes the SQLSTATE of a login that pg_hba.conf rejects to 57P03, if this server may lack the
- * group's current roles.  With that code, libpq tries the client's next host.  Called from
- * emit_log_hook for every message.
+ * Changes the SQLSTATE of a login that pg_hba.conf rejects to 57P03, if this server may not have the group's
+ * current roles.  With that code, libpq tries the client's next host.  Called from emit_log_hook for every
+ * message.
  */
 extern void raft_client_login_error(const ErrorData *edata);
 

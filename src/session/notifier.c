@@ -198,8 +198,8 @@ call_function(const NodeState *state)
 /*
  * Calls the SQL function that raft_pg.on_leader_change names, unless the setting is empty or the
  * function already knows that this node does not lead.  A leader always calls it, since another
- * node may have led meanwhile.  Records is_leader in shared memory after the call.  Raises an error
- * instead of calling if the node's role or leader has changed since *state was read.
+ * node may have led in the meantime.  Records is_leader in shared memory after the call.  Raises an error instead
+ * of calling if the node's role or leader has changed since *state was read.
  */
 static void
 notify_function(RaftGroup *group, const NodeState *state)
@@ -274,7 +274,7 @@ announce(RaftGroup *group, const NodeState *state, Progress *progress)
 /*
  * Recovers from an error in announce(), and aborts the transaction; call this in a PG_CATCH block.
  * Logs the error, unless this process has logged one before, or "is_outdated" says that the node's
- * role or leader has changed again meanwhile.  "context" is a memory context that survives the
+ * role or leader has changed again since the attempt began.  "context" is a memory context that survives the
  * abort.
  */
 static void
@@ -311,7 +311,7 @@ pause_after_error(Progress *progress)
 
 /*
  * Reads this node's current role and leader, and tries once to announce them.  Catches any error,
- * and then pauses before returning, unless the role or leader has changed again meanwhile.
+ * and then pauses before returning, unless the role or leader has changed again in the meantime.
  */
 static void
 iterate(RaftGroup *group, Progress *progress)

@@ -8,17 +8,17 @@
  * does its work, and that triggers tell it when its tables change.  None of this holds on a
  * follower.
  *
- * So in a replicated database a follower treats a primary-only worker as a standby would.  The primary-only worker begins
- * to work when the node leads, and is terminated when that leadership ends.  PostgreSQL has no hook
- * for the start of a worker, so the primary-only worker itself waits, at the end of InitPostgres().
+ * So in a replicated database a follower treats a primary-only worker as a standby would.  The worker begins to
+ * work when the node leads, and is terminated when that leadership ends.  PostgreSQL has no hook for the start of
+ * a worker, so we make the worker itself wait, at the end of InitPostgres().
  *
  * A permanent worker that may also start on a standby, such as Citus's maintenance daemon, is a
- * primary-only worker if it connects to a database.  It asks RecoveryInProgress() whether to do the duties of
- * a primary, and would do them on every follower.  On a real standby it does not wait.
+ * primary-only worker if it connects to a database.  Such a worker asks RecoveryInProgress() whether to do the
+ * duties of a primary, and would do them on every follower.  On a real standby we do not make it wait.
  *
- * The workers of subscriptions count as primary-only workers, although the logical replication launcher
- * restarts them rather than the postmaster.  They must not read the progress of their replication
- * origins before all entries are applied (logical/subscriptions/subscription_workers.c).
+ * We also treat the workers of subscriptions as primary-only workers, although the logical replication launcher
+ * restarts them rather than the postmaster.  They must not read the progress of their replication origins before
+ * all entries are applied (logical/subscriptions/subscription_workers.c).
  *
  * A primary-only worker without a database, such as TimescaleDB's launcher, starts workers for the databases
  * in which it finds its extension.  It serves the whole server, so it never waits.  But it does not
@@ -144,9 +144,9 @@ is_primary_only(const BackgroundWorker *worker)
 }
 
 /*
- * before_shmem_exit() callback that frees this background worker's slot in "primary-only workers".  If
- * raft_pg's launcher has terminated the worker in order to restart it, it also turns exit code 0
- * into 1.  Many workers exit with 0 on SIGTERM, and the postmaster would then never restart them.
+ * before_shmem_exit() callback that frees this background worker's slot in primary_only_workers.  If raft_pg's
+ * launcher has terminated the worker in order to restart it, it also turns exit code 0 into 1.  Many workers exit
+ * with 0 on SIGTERM, and the postmaster would then never restart them.
  */
 static void
 leave_at_exit(int code, Datum arg)
@@ -162,9 +162,8 @@ leave_at_exit(int code, Datum arg)
 }
 
 /*
- * Gives this background worker a slot in the shared array "primary-only workers", in state PRIMARY_ONLY_WAITING.
- * A free slot always exists, because there is one for every background worker that the server can
- * have.
+ * Gives this background worker a slot in the shared array primary_only_workers, in state PRIMARY_ONLY_WAITING. A
+ * free slot always exists, because there is one for every background worker that the server can have.
  */
 static void
 take_slot(void)
@@ -190,7 +189,7 @@ take_slot(void)
 static bool
 begin_work(void)
 {
-	/* Read the catalog before the group's state, since that can wait and thus reset our latch. */
+	/* Read the catalog before the group's state, since a catalog access can wait and thus reset our latch. */
 	bool		is_replicated = OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId);
 	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
@@ -269,7 +268,7 @@ await_leadership(void)
 	} while (!begin_work());
 	sigaction(SIGTERM, &theirs, NULL);
 	CHECK_FOR_INTERRUPTS();
-	SetLatch(MyLatch);			/* let the worker see signals that arrived meanwhile */
+	SetLatch(MyLatch);			/* let the worker see signals that arrived while we waited */
 }
 
 void
@@ -280,7 +279,10 @@ raft_primary_only_xact_event(XactEvent event)
 		return;
 	take_slot();
 
-	/* The workers of subscriptions connect by OID.  Others may have meant the name. */
+	/*
+	 * Another extension's worker may have chosen its database by name, so we must check below that the database
+	 * has not been renamed. The workers of subscriptions connect by OID.
+	 */
 	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId) && !IsLogicalWorker())
 		raft_login_note_worker();
 	if (!begin_work())

@@ -113,7 +113,7 @@ static List *written = NIL;
 
 /*
  * The node's term when the current transaction first wrote a table.  If the term differs at the
- * commit, another node may have led meanwhile, and writes to replicated tables are refused.
+ * commit, another node may have led in between, and writes to replicated tables are refused.
  */
 static RaftTerm written_term;
 
@@ -207,7 +207,7 @@ bool
 raft_node_is_standby(void)
 {
 	if (!is_client)
-		read_labels(MyDatabaseId);	/* a worker has had no login */
+		read_labels(MyDatabaseId);	/* a background worker has not read them at a login */
 	return must_be_read_only(MyDatabaseId, InvalidOid);
 }
 
@@ -281,7 +281,10 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 {
 	bool		read_only;
 
-	/* With '*', the leader of the main group knows that a database does not exist. */
+	/*
+	 * The database does not exist here. If raft_pg.databases covers its name, another server may have it, unless
+	 * we lead the main group and so know all databases.
+	 */
 	if (!OidIsValid(database))
 		return is_listed() && !raft_leads_main_group();
 	is_client = executes_sql;
@@ -297,12 +300,12 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
  * Makes the current transaction read-only or, if that is safe, writable, as "read_only" asks.
  * Returns true if the caller must give the current statement a newer MVCC snapshot.
  *
- * A snapshot that was taken while the transaction was read-only may lack what earlier leaders
- * committed, so it must not be used for writing.  If it cannot be replaced, the transaction stays
- * read-only.  That is the case at REPEATABLE READ, and for a function that is called without a
- * statement, unless the function only writes a large object (writes_object) and so does not use the
- * snapshot.  Superusers may write with the old snapshot.  A serializable transaction stays
- * read-only even for them, because PostgreSQL may have stopped tracking what it reads.
+ * A snapshot that was taken while the transaction was read-only may not show what earlier leaders committed, so it
+ * must not be used for writing.  If it cannot be replaced, the transaction stays read-only.  That is the case at
+ * REPEATABLE READ, and for a function that is called without a statement, unless the function only writes a large
+ * object (writes_object) and so does not use the snapshot.  Superusers may write with the old snapshot.  A
+ * serializable transaction stays read-only even for them, because PostgreSQL may have stopped tracking what it
+ * reads.
  */
 static bool
 set_transaction(bool read_only, bool is_superuser, bool writes_object)
@@ -353,7 +356,10 @@ compare_with_role(bool writes_object)
 	return set_transaction(read_only && !is_superuser, is_superuser, writes_object);
 }
 
-/* Has this session's login confirmed if it is about to write on a leader. */
+/*
+ * Call this before a write. On a leader, checks that the session's login is still valid by the current roles and
+ * databases, if that was not known at the login (see stale_login.c).
+ */
 static void
 confirm_login(void)
 {
@@ -628,8 +634,9 @@ raft_read_only_before_large_object(bool is_write)
 
 /*
  * Transaction callback that fails the commit of a transaction which has written tables that only
- * the leader may write, if this node has lost the leadership since, even if it leads again.  It also
- * confirms the login of a session whose entry comes from functions alone, such as a logical message.
+ * the leader may write, if this node has lost the leadership since, even if it leads again.  If the transaction
+ * has written no table but still needs a log entry, for example for pg_logical_emit_message(), we call
+ * confirm_login() here.
  */
 void
 raft_read_only_xact_event(XactEvent event)
@@ -643,8 +650,8 @@ raft_read_only_xact_event(XactEvent event)
 		confirm_login();
 
 	/*
-	 * A transaction that wrote before its database got a node is part of the adopted data, in any
-	 * term.
+	 * We need no check if the transaction wrote before its database got a node: such writes become part of the
+	 * data that the group adopts, whatever the term.
 	 */
 	if (written == NIL || raft_writes_are_forced_local() ||
 		(!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership()))

@@ -44,7 +44,10 @@ extern void raft_read_only_after_query(void);
 extern void raft_read_only_utility(const RaftUtility *call);
 extern void raft_read_only_xact_event(XactEvent event);
 
-/* Has the login confirmed before a function changes a sequence, which a mere SELECT can do. */
+/*
+ * Called before a function is executed. For nextval() and setval(), by which a mere SELECT can write, checks that
+ * the session's login is still valid by the current roles (see stale_login.c).
+ */
 extern void raft_read_only_before_call(Oid function);
 
 /*
@@ -56,8 +59,7 @@ extern void raft_prevent_if_read_only(const char *function);
 /*
  * Call this before a client's session writes a table.  If this node is not a leader that accepts
  * writes, raises ERROR 25006 for a table that only the leader may write, such as a replicated one.
- * On such a leader, remembers the table, so that the commit fails if the leadership is lost
- * meanwhile.
+ * On such a leader, remembers the table, so that the commit fails if the leadership is lost before then.
  *
  * Does nothing in a database without a node, for local writes, or for a superuser in a database
  * that is not replicated yet.

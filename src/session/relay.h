@@ -19,13 +19,15 @@ struct Port;
  * returns.
  *
  * Returns false if this session is not to be relayed, and true if this node has itself become the
- * leader meanwhile.  Raises FATAL 57P03 if no leader accepts the session within
- * raft_pg.relay_timeout, and at once if this node is not running or the session has been relayed to
- * it by another node.
+ * leader in the meantime.  Raises FATAL 57P03 if no leader accepts the session within raft_pg.relay_timeout, and
+ * at once if this node is not running or the session has been relayed to it by another node.
  */
 extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
 
-/* Returns true if this client is connected directly, and is to be relayed unless we lead. */
+/*
+ * Returns true if the settings ask for this client's session to be relayed when this node does not lead. Returns
+ * false for a session that another node has relayed to us.
+ */
 extern bool raft_relay_is_wanted(const struct Port *port, Oid user);
 
 /* Returns true if another node relays this session to us. */
@@ -64,7 +66,10 @@ extern void raft_relay_deliver_cancel(ErrorData *edata);
 
 /* --- relay_roles.c --- */
 
-/* These return true if the settings have this role's connection relayed, or that of any role. */
+/*
+ * The first function returns true if the settings say that the current connection, as this role, is to be relayed.
+ * The second returns true if they say so for any role.
+ */
 extern bool raft_role_is_relayed(Oid role);
 extern bool raft_relays_some_role(void);
 

@@ -6,7 +6,7 @@
  * A relayed client gets the process id of the leader's backend, because that is the one which
  * pg_cancel_backend(), pg_stat_activity and notifications use.  But it sends its cancel requests to
  * the follower, where PostgreSQL finds no process with that id and key, and logs that.  We then
- * look for the relay that has handed them out, and signal it as PostgreSQL would.
+ * look for the relay that has given this id and key to its client, and signal it as PostgreSQL would.
  *
  *-------------------------------------------------------------------------
  */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * relay_roles.c
- *	  Decides which roles are relayed, and makes a change of roles count at once for their logins.
+ *	  Decides which roles are relayed, and makes changes of roles take effect at once for their logins.
  *
  * A follower authenticates a client against its own catalogs, which may be behind the leader's.
  * That must neither lock out a client that has just been given access, nor admit one that has just
@@ -37,7 +37,10 @@
 /* Has the transaction that is committing changed roles, on a server that relays sessions? */
 static bool must_await_followers = false;
 
-/* The digest is made of names, since those are what pg_hba.conf and pg_ident.conf refer to. */
+/*
+ * Returns a digest of the roles of which "user" is a member. We hash their names, not their OIDs, since names are
+ * what pg_hba.conf and pg_ident.conf refer to.
+ */
 char *
 raft_memberships_digest(Oid user)
 {
@@ -70,8 +73,8 @@ raft_memberships_digest(Oid user)
 
 /*
  * Returns true if this node leads, and a follower that can be expected to apply the entry at
- * "index" soon has not reported that yet.  One that has already let such a wait time out does not
- * count until it has got that far, or each statement of a script would wait for it again.
+ * "index" soon has not reported that yet.  If an earlier wait has timed out, we ignore the followers that have not
+ * yet reached the log index of that wait. Otherwise each statement of a script would wait for it again.
  */
 static bool
 expects_follower(RaftGroup *group, RaftIndex index)
@@ -120,7 +123,10 @@ await_followers(Oid database)
 		raft_group_set_roles_overdue(group, index);
 }
 
-/* CommitTransaction() holds interrupts, so a cancel merely ends the wait. */
+/*
+ * After a commit that has changed roles, waits until the followers have applied it. CommitTransaction() holds
+ * interrupts, so a cancel merely ends the wait.
+ */
 void
 raft_relay_await_followers(const List *other_databases)
 {
@@ -132,7 +138,7 @@ raft_relay_await_followers(const List *other_databases)
 		await_followers(database);
 }
 
-/* Returns true if some role may have logical slots that belong to the group. */
+/* Returns true if the settings allow some role to have failover slots. */
 static bool
 may_have_consumers(void)
 {
@@ -146,12 +152,12 @@ raft_relays_some_role(void)
 }
 
 /*
- * In raft_pg.relay_roles, "*" stands for all roles but those that administer, back up or monitor a
- * particular server.
+ * Returns true if the current connection, as this role, is to be relayed to the leader. In raft_pg.relay_roles,
+ * "*" stands for all roles but those that administer, back up or monitor a particular server.
  *
- * The consumer of a group's slot needs the leader for its queries too, since it combines their
- * results with its stream.  A superuser or a member of pg_monitor may be listed in order to watch
- * each node.
+ * We also relay the roles in raft_pg.replication_roles. The consumer of a failover slot needs the leader for its
+ * queries too, since it combines their results with its stream. But the ordinary sessions of a superuser or a
+ * member of pg_monitor stay here, because such a role may want to watch each node.
  */
 bool
 raft_role_is_relayed(Oid role)

@@ -51,7 +51,7 @@ static Side leader;
 static struct
 {
 	RaftRelayTarget target;
-	bool		has_ended;		/* the leader has closed the connection, but bytes are left */
+	bool		has_ended;		/* true if the leader has closed, but we have bytes left to forward */
 	RaftTime	deadline;		/* when to give up, because the session has ended or "target" has
 								 * ceased to be the leader; otherwise 0 */
 	WaitEventSet *set;			/* waits for latch, postmaster death, and both sockets */
@@ -93,7 +93,8 @@ socket_io(PGconn *conn, char *data, int size, bool writes)
 }
 
 /*
- * On a replication connection, moves the bytes that were just read from the client into the filter.
+ * On a replication connection, passes the bytes that were just read from the client through
+ * raft_relay_filter_hook, which leaves its output in relay.filtered.
  */
 static void
 filter_client(void)
@@ -106,7 +107,10 @@ filter_client(void)
 	client.end = 0;
 }
 
-/* Returns true if bytes from this side are to be forwarded.  Refills its buffer from the filter. */
+/*
+ * Returns true if we have bytes from this side of the relay that are still to be forwarded. On a replication
+ * connection, first refills the client's buffer from relay.filtered if it is empty.
+ */
 static bool
 has_bytes(Side *side)
 {
@@ -270,8 +274,9 @@ forward_cancel(const StringInfoData *cancel)
 }
 
 /*
- * Each direction continues while the other is blocked, as COPY and pipelines require.  Copying also
- * continues after the client has stopped sending, because it must still get the leader's last bytes.
+ * Copies bytes between the client and the leader until the session ends. Each direction continues while the other
+ * is blocked, as COPY and pipelines require. Copying also continues after the client has stopped sending, because
+ * it must still get the leader's last bytes.
  */
 void
 raft_relay_copy_bytes(const StringInfoData *cancel)

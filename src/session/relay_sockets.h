@@ -22,7 +22,7 @@
 typedef struct RaftRelayTarget
 {
 	RaftGroup  *group;
-	Oid			database;		/* of that group, whose shared memory another one may take */
+	Oid			database;		/* the group's database; shows if another group has reused *group */
 	const RaftGroupMember *member;
 } RaftRelayTarget;
 
@@ -37,8 +37,8 @@ extern void raft_relay_begin(const RaftRelayTarget *target, PGconn *conn, const 
 
 /*
  * Reads the next protocol message from the leader into "message", and returns its type byte.
- * Returns 0 if the connection ends or the deadline (0 = none) passes first.  Meanwhile sends what is
- * left of the request.
+ * Returns 0 if the connection ends or the deadline (0 = none) passes first.  While waiting, sends what is left of
+ * the request.
  */
 extern char raft_relay_receive(StringInfo message, RaftTime deadline);
 

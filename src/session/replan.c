@@ -47,7 +47,7 @@ parse(const char *source, const PlannedStmt *planned)
 	raw->stmt_location = planned->stmt_location;
 	raw->stmt_len = planned->stmt_len;
 
-	/* A Bind message can name a statement that was prepared in SQL. */
+	/* If a Bind message has named a statement that was prepared in SQL, the text is that of its PREPARE. */
 	if (IsA(raw->stmt, PrepareStmt))
 		raw->stmt = ((PrepareStmt *) raw->stmt)->query;
 	return raw;
@@ -110,8 +110,9 @@ raft_replan(PlannedStmt *old)
 		return NULL;
 
 	/*
-	 * The columns of a SELECT in the simple protocol may still change, since PortalStart() takes
-	 * them from the executor.  But FetchPortalTargetList() will read the portal's own plan.
+	 * For a SELECT in the simple protocol, the result's columns may still change, since PortalStart() takes them
+	 * from the executor. But FetchPortalTargetList() will read the portal's own plan, so we overwrite that with
+	 * the new one.
 	 */
 	if (portal->cplan == NULL && portal->strategy == PORTAL_ONE_SELECT)
 	{

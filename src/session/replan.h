@@ -19,8 +19,8 @@
 extern bool raft_can_replan(const PlannedStmt *planned);
 
 /*
- * Parses and plans such a statement again, under the active snapshot, and takes its locks.  Returns
- * the plan to execute, or NULL if the statement has changed too much for its portal.  Raises the
+ * Parses and plans a statement for which raft_can_replan() is true again, under the active snapshot, and takes its
+ * locks.  Returns the plan to execute, or NULL if the statement has changed too much for its portal.  Raises the
  * errors of the parser and the planner.  Call this from ExecutorStart_hook or ProcessUtility_hook.
  */
 extern PlannedStmt *raft_replan(PlannedStmt *old);

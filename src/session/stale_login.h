@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * stale_login.h
- *	  Keeps a leader from serving a client on the strength of outdated roles or databases.
+ *	  Makes sure that a leader does not admit a client because of outdated roles or databases.
  *
  *-------------------------------------------------------------------------
  */

@@ -44,7 +44,10 @@ extern void raft_client_before_command(void);
  */
 extern void raft_client_filter_error(ErrorData *edata);
 
-/* Keeps a pending query cancel from failing a finished commit.  Call it after the commit's last wait. */
+/*
+ * Defers a pending query cancel, so that it cannot fail a statement that has already committed. Call this after
+ * the commit's last wait.
+ */
 extern void raft_client_after_commit(void);
 
 /*
@@ -73,9 +76,9 @@ extern void raft_client_begin(Oid database, bool is_writable);
 extern void raft_client_use_leader(bool listens);
 
 /*
- * Keeps the launcher from terminating this client's session for a lost leadership until the client
- * has the current statement's result, that is, until ReadyForQuery or the next statement.  The
- * launcher waits at most ten election timeouts for that.
+ * Tells the launcher not to terminate this client's session for a lost leadership until the client has the current
+ * statement's result, that is, until ReadyForQuery or the next statement.  The launcher waits at most ten election
+ * timeouts for that.
  */
 extern void raft_client_protect_result(void);
 

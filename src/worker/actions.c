@@ -392,7 +392,7 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 		return;					/* no session waits, and we will propose it again */
 	if (!has_proposer(event))
 	{
-		/* This is not expected: the worker checks the conditions before it proposes one. */
+		/* This is not expected: we check the conditions before we propose a configuration. */
 		elog(LOG, "configuration of the Raft group was refused for reason %d",
 			 (int) action->u.refused.reason);
 		return;
@@ -480,7 +480,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 		node->timed_out_at = 0;
 	node->role = to;
 	node->state_changed = true;
-	node->read_again = node->now;	/* ask the new leader for the read index */
+	node->read_again = node->now;	/* at once ask the new leader for the read index */
 	raft_group_set_term(group, action->u.role.term);
 
 	if (to == RAFT_LEADER && action->u.role.from != to)
@@ -495,7 +495,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 
 	/*
 	 * Publish an interim leader, or a witness that leads, as "no leader": it leads only until it
-	 * can hand over, so clients should wait for the next leader.
+	 * can transfer the leadership, so clients should wait for the next leader.
 	 */
 	raft_group_set_role(group, to,
 						node->interim_until != 0 || raft_node_is_witness(node, leader) ? 0 : leader);
@@ -544,9 +544,9 @@ execute_config(RaftNode *node, RaftIndex index)
 			 (unsigned long long) index);
 
 	/*
-	 * A configuration from before this node joined may lack the current log IDs of the other
-	 * members.  In that case, pass an empty list of members, so that all peers count as guests: we
-	 * reach each with the log ID and connection string that it reports when it connects.
+	 * A configuration from before this node joined may not have the current log IDs of the other members.  In that
+	 * case, pass an empty list of members, so that the network layer treats all peers as guests: we reach each
+	 * with the log ID and connection string that it reports when it connects.
 	 */
 	raft_peers_configure(node->peers, members,
 						 node->id > decoded.highest_id ? 0 : decoded.n_members);

@@ -3,16 +3,17 @@
  * availability.c
  *	  Judges whether this server could serve clients: accept their connections, and write.
  *
- * Every member with data does that, with the probes of probe.c.  One that cannot is "unavailable",
- * and the core lets a healthy member lead instead (raft/core/health.c).  Two delays keep the
- * leadership from moving in vain:
+ * Every member with data checks that periodically, with the probes of probe.c. A node that cannot serve clients is
+ * "unavailable", and the core lets a healthy member lead instead (raft/core/health.c).  Two delays avoid useless
+ * transfers of the leadership:
  *
  *	- A follower is unavailable at once, but a leader only when the trouble has lasted.  By then
  *	  the followers have reported it if they have the same trouble.
  *	- A follower remains unavailable for a while after its trouble is over.
  *
- * A server that would refuse logins, because it cannot know the current roles, is unavailable too.  That
- * needs neither delay: it counts on all nodes after an election timeout, and only while it lasts.
+ * A server that would refuse logins, because it cannot know the current roles, is unavailable too.  Neither delay
+ * applies to that: leaders and followers alike become unavailable after an election timeout, and are available
+ * again as soon as the problem is over.
  *
  * The postmaster, the data directory and the WAL directory are tested once for the whole server:
  * whichever node worker first finds such a test due runs it, and all take the result.  No process has
@@ -45,11 +46,14 @@
 
 #define PROBE_INTERVAL		CHECKS(2)
 
-/* A shared test is due one check earlier, since its result takes that long to reach the others. */
+/*
+ * The interval of the probes that all node workers of the server share. It is one check shorter than
+ * PROBE_INTERVAL, since a result takes that long to reach the other node workers.
+ */
 #define SHARED_INTERVAL_US	((PROBE_INTERVAL - 1) * CHECK_MS * 1000)
 
 /*
- * A test of the postmaster or of a disk that has run for this long counts as failed.  For a disk,
+ * We consider a probe of the postmaster or of a disk to have failed if it has run for this long.  For a disk,
  * raft_pg.disk_timeout applies if it is longer, and 0 there disables the timeout.
  */
 #define PROBE_TIMEOUT		CHECKS(5)
@@ -166,7 +170,7 @@ take_listing(RaftAvailability *state, RaftProbe *listing)
 
 /*
  * Starts a thread for a probe that is not running, if it is due.  Returns 0 or an errno.  Two node
- * workers may start a shared test at the same moment, which does no harm.
+ * workers may start a probe that they share at the same moment, which does no harm.
  */
 static int
 start_if_due(RaftAvailability *state, RaftProbe *probe)
@@ -188,7 +192,10 @@ start_if_due(RaftAvailability *state, RaftProbe *probe)
 	return 0;
 }
 
-/* Publishes the result of our finished run of a shared test, unless a later run has ended. */
+/*
+ * All node workers of a server share this probe. Stores the result of our finished run in shared memory, unless
+ * another node worker has stored that of a later run.
+ */
 static void
 publish_result(RaftProbe *probe)
 {
@@ -200,9 +207,10 @@ publish_result(RaftProbe *probe)
 }
 
 /*
- * Notes when a run of a shared test begins, and takes its result when it ends.  The result of a later
- * run will do too, because the process that started the first one may be gone.  We leave
- * probe->error alone until the result of our own thread is published.
+ * Follows a probe that all node workers of the server share: notes when any of them starts a run, and copies the
+ * result into probe->error when the run ends. We also accept the result of a later run, because the process that
+ * started the first one may have exited. We leave probe->error alone until the result of our own thread is
+ * published.
  */
 static void
 follow_runs(RaftAvailability *state, RaftProbe *probe)
@@ -267,7 +275,7 @@ run_probes(RaftAvailability *state)
 
 /*
  * Returns a description of the problem that a probe has found, or NULL.  While a probe is running,
- * the result of its previous run counts, unless the probe has timed out.
+ * we use the result of its previous run, unless the probe has timed out.
  */
 static const char *
 probe_trouble(RaftAvailability *state, const RaftProbe *probe)
@@ -317,7 +325,7 @@ wraparound_trouble(RaftAvailability *state)
 }
 
 /*
- * Returns a reason if this node leads the main group, but logins have long been waiting for its reconciler
+ * Returns a reason if this node leads the main group, but logins have long been waiting for its reconciler worker
  * to read raft.databases in this term (raft_await_databases()); otherwise NULL.
  */
 static const char *
@@ -346,8 +354,9 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 		trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
 
 	/*
-	 * Otherwise the group would at once return to this server, which may still lead the main
-	 * group.
+	 * A leader that has stepped down because of its slow log fails this one check, and so stays unavailable for
+	 * the recovery time. Otherwise the leadership would at once return to this server, which may still lead the
+	 * main group.
 	 */
 	state->has_slow_log = false;
 	for (int i = 0; i < list_length(state->probes) && trouble == NULL; i++)
@@ -357,14 +366,20 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 	return trouble;
 }
 
-/* Returns true if the server has lacked the current roles for longer than an election would explain. */
+/*
+ * Returns true if the server has been without the current roles, and so has refused logins, for longer than an
+ * election in the group that replicates the roles would explain.
+ */
 static bool
 refuses_logins(const RaftAvailability *state)
 {
 	return state->without_roles > 1 + raft_election_timeout_ms / CHECK_MS;
 }
 
-/* Counts a check that has found trouble or not, and adjusts the time that a recovery takes. */
+/*
+ * Updates the counters of consecutive failed and passed checks, and the time for which the node stays unavailable
+ * after its problem is over.
+ */
 static void
 count_check(RaftAvailability *state, bool has_trouble, bool is_leader)
 {

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * boot.c
- *	  The start of the node worker: from the row that raft_start() has stored and the
- *	  log on disk to a booted core.
+ *	  Starts the node worker: reads the row of raft.node and the log on disk, and boots the Raft core.
  *
  *-------------------------------------------------------------------------
  */
@@ -116,7 +115,7 @@ find_voucher(RaftRelFile log_file)
 	return incarnation != 0 && raft_confirmations_contain(incarnation) ? incarnation : 0;
 }
 
-/* Fills *base from the last snapshot that was installed here, if any, in TopMemoryContext. */
+/* Fills *base from the last Raft snapshot that was installed here, if any, in TopMemoryContext. */
 static void
 keep_base(RaftLogBase *base)
 {
@@ -138,9 +137,8 @@ keep_base(RaftLogBase *base)
  * Fills *row from raft.node and the extension's other tables, in a transaction of its own. Returns
  * false if the extension or the row does not exist.
  *
- * The snapshot worker may be installing a snapshot. So we read the applier's progress from shared
- * memory before we read the tables: the log will then contain the last applied entry, or continue
- * after the snapshot.
+ * The snapshot worker may be installing a Raft snapshot.  So we read the applier's progress from shared memory
+ * before we read the tables: the log will then contain the last applied entry, or continue after the snapshot.
  */
 static bool
 read_row(RaftGroup *group, RaftNodeOrigin *row)
@@ -179,9 +177,9 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		keep_base(&row->base);
 
 		/*
-		 * If chunks were still needed when the installed snapshot was taken, the log restarted
-		 * just before the oldest of them, and may not have reached the snapshot's applied index
-		 * yet. Then count only the entries up to the log's starting point as applied.
+		 * If chunks were still needed when the installed Raft snapshot was taken, the log restarted just before
+		 * the oldest of them, and may not have reached the snapshot's applied index yet.  Then count only the
+		 * entries up to the log's starting point as applied.
 		 */
 		if (applied.oldest_chunk == row->base.index + 1)
 			row->applied = row->base.index;
@@ -239,8 +237,9 @@ note_unreachable(void *arg, RaftNodeId peer)
 }
 
 /*
- * Callback for a stream that a peer has accepted.  The peer now knows of the node's current start,
- * so we record in the log that it no longer needs to be shown the node's earlier starts.
+ * Callback for a stream that a peer has accepted.  Until then, our handshakes with that peer also list the node's
+ * earlier starts (RaftPeersInit.former_starts).  The peer now knows the current start, so we record in the log
+ * that it no longer needs that list.
  */
 static void
 note_opened(void *arg, RaftNodeId peer)
@@ -389,10 +388,9 @@ warn_of_fsync(const char *name)
 }
 
 /*
- * Installs the snapshot after which the log of a new node begins, if the node needs one, and reads
- * *row again.  A founding member first waits until the members agree whose data the group begins
- * with.  Returns true only if a snapshot was installed and came directly from the founding member
- * that keeps its own data.
+ * Installs the Raft snapshot after which the log of a new node begins, if the node needs one, and reads *row
+ * again.  An initial member first waits until the members agree whose data the group begins with.  Returns true
+ * only if a snapshot was installed and came directly from the initial member that keeps its own data.
  */
 static bool
 get_first_state(RaftGroup *group, RaftNodeOrigin *row)

@@ -4,9 +4,9 @@
  *	  The flusher: waits for the disk, so that the node worker need not.
  *
  * There is one process per group, connected to no database.  The node worker says up to where it
- * needs WAL flushed, and continues.  What it writes meanwhile belongs to the next flush.  So if a
- * flush takes seconds, that delays acknowledgements, but neither heartbeats nor answers to other
- * nodes.  Between flushes, this process also extends the log's file (server/log/size.c).
+ * needs WAL flushed, and continues.  What it writes during a flush belongs to the next flush.  So if a flush takes
+ * seconds, that delays acknowledgements, but neither heartbeats nor answers to other nodes.  Between flushes, this
+ * process also extends the log's file (server/log/size.c).
  *
  *-------------------------------------------------------------------------
  */

@@ -41,9 +41,12 @@ identify_server(const char *text)
 }
 
 /*
- * The listed address also identifies a member's server, because the groups of a server store a new
- * address one after the other.  Only a member whose log is known is looked for there: a stream to any
- * other would be accepted without a proof.
+ * Tells the network layer the address that raft_pg.members lists for each member, and notes whether any differs
+ * from the address in the configuration.
+ *
+ * We also identify a member's server by that address, because the groups of a server store a new address one after
+ * the other, and must still agree on the server.  We use the setting only for a member whose log ID is known: a
+ * stream to any other member would be accepted without a proof of its identity.
  */
 void
 raft_node_locate_members(RaftNode *node)
@@ -195,7 +198,7 @@ raft_node_lead_formation(RaftNode *node)
  * Encodes into "out" the active configuration with the log ID that each member has sent, and
  * returns its size.  Returns 0 if a member has not been heard from, or has replaced a log whose
  * acknowledgements this leader has counted.  In the latter case, the leader will find that the new
- * log lacks those entries, and step down.
+ * log does not have those entries, and step down.
  */
 static uint32
 encode_named(RaftNode *node, uint8 *out)
@@ -222,9 +225,9 @@ encode_named(RaftNode *node, uint8 *out)
 /*
  * Proposes the configuration with the IDs of the members' logs, which the first leader must do
  * before it takes commands.  Does nothing until an entry of the leader's term is committed, and
- * thus acknowledged by all members; the core would refuse the configuration before that.  It
- * also would during a leadership transfer.  If that fails, nothing else gets committed, so each
- * iteration looks again.
+ * thus acknowledged by all members; the core would refuse the configuration before that.  The core also refuses it
+ * during a leadership transfer.  If the transfer fails, no further commit would prompt us to retry, so we check in
+ * each iteration.
  */
 void
 raft_node_name_logs(RaftNode *node)

@@ -3,10 +3,9 @@
  * forward.c
  *	  Proposals that followers forward to the leader, on both sides.
  *
- * The core and the slots do the rest: the leader places each command only once in a term, and when
- * the command arrives in this node's log, its slot knows (raft/core/forward.c,
- * server/proposal/slots.h).  The session itself retries a command that does not arrive, so nothing
- * is stored here.
+ * The core and the proposal slots do most of the work: the leader appends each command only once in a term, and
+ * when the command arrives in this node's log, we record that in its proposal slot (raft/core/forward.c,
+ * server/proposal/slots.h).  The session itself retries a command that does not arrive, so nothing is stored here.
  *
  *-------------------------------------------------------------------------
  */
@@ -106,7 +105,7 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
  * Returns false if this node, as the leader, must ignore a message with forwarded commands for now.
  * Like the leader's own proposals, they have to wait until the members' log IDs are in the
  * configuration, and until the logs have room for them.  They also wait while the database is copied as a
- * template, like the sessions of one server, because the applier is locked out.
+ * template, because the applier is locked out, just as PostgreSQL makes new sessions wait then.
  */
 bool
 raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)

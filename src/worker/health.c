@@ -61,8 +61,9 @@ raft_node_observe_applier(RaftNode *node)
 		return;
 
 	/*
-	 * While the database is copied as a template, the applier is locked out on purpose.  The core
-	 * must not take that for lag and hand over, so we tell it the same as when we prepare to lead.
+	 * While the database is copied as a template, the applier is locked out on purpose.  The core must not take
+	 * that for lag and transfer the leadership, so we report "starting", as we do while a new leader prepares to
+	 * take writes.
 	 */
 	starting = raft_group_starting(node->group) || raft_group_is_copied(node->group);
 	durable = raft_group_durable_applied(node->group);
@@ -85,17 +86,14 @@ raft_node_observe_applier(RaftNode *node)
 	stuck = visible < node->ready ? raft_applying_is_stuck(node->group, visible + 1) :
 		raft_node_is_full_of_chunks(node);
 
-	/* A node that is installing a snapshot could commit nothing, so it should not lead. */
+	/* A node that is installing a Raft snapshot could commit nothing, so it should not lead. */
 	unavailable = raft_node_is_unavailable(node) ||
 		raft_applying_worker(node->group) == RAFT_WORKER_SNAPSHOT;
 
-	/*
-	 * This must follow the barrier, so that it includes the unbuilt indexes of all visible
-	 * entries.
-	 */
+	/* Read this after the barrier, so that it reflects the unbuilt indexes of all visible entries. */
 	indexes = raft_group_index_health(node->group);
 
-	/* the indexes reported to the core must never decrease, even if the applier is restarted */
+	/* the log indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));
 	durable = Max(node->durable_applied, Min(durable, visible));
 	event.u.applied.awaited = Min(raft_group_awaited(node->group), node->ready);
@@ -144,9 +142,9 @@ raft_node_watch_applier(RaftNode *node)
 /* --- repair --- */
 
 /*
- * Returns false if the applier fails because the disk is full.  A snapshot would not help then,
- * since it needs more space than the entry, unless the log is too full to receive the DROP TABLE that
- * would make room; see raft_discard_dropped_tables().
+ * Returns false if the applier fails because the disk is full.  A Raft snapshot would not help then, since it
+ * needs more space than the entry, unless the log is too full to receive the DROP TABLE that would make room; see
+ * raft_discard_dropped_tables().
  */
 static bool
 snapshot_can_help(RaftNode *node, const RaftApplierStatus *applier)
@@ -182,8 +180,8 @@ lengthen_pause(RaftNode *node)
 
 /*
  * Returns true, and logs a warning, if so many repairs have not helped that we leave the node to
- * the administrator.  The cause is then nothing that a snapshot replaces, and each further copy
- * would only burden a healthy member.
+ * the administrator.  The cause is then nothing that a Raft snapshot fixes, and each further copy would only
+ * burden a healthy member.
  */
 static bool
 repairs_are_exhausted(RaftNode *node)
@@ -207,7 +205,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 
 	node->source_named_at = node->now;
 
-	/* An applier that waits for its restart has not noticed the last snapshot yet. */
+	/* Wait if the applier has not yet restarted after the last Raft snapshot, which may have fixed it. */
 	if (node->visible < raft_snapshot_installed_index(node->group))
 		return;
 	if (name == NULL || node->repair != 0 || repairs_are_exhausted(node) || !repair_is_due(node))
@@ -240,7 +238,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
  * during a repair, so we do not wait long for such a source.
  *
  * Also cancels it if the applier has passed the entry by itself before the snapshot worker has begun.
- * This node may lead by then, and would have to hand over for a copy that it does not need.
+ * This node may lead by then, and would have to transfer the leadership for a copy that it does not need.
  */
 void
 raft_node_watch_repair(RaftNode *node)
@@ -256,8 +254,8 @@ raft_node_watch_repair(RaftNode *node)
 		RaftSnapshotStatus status;
 
 		/*
-		 * Do not count an attempt that has failed before the first table.  It costs little, and
-		 * waits for something else, such as room or a source of this major version.
+		 * Do not count an attempt that has failed before it copied any table.  Such an attempt costs little, and
+		 * its cause may go away, for example if the disk was full or no source had our major version.
 		 */
 		raft_snapshot_get_status(node->group, &status);
 		if (status.attempt == node->repair && status.phase >= RAFT_SNAPSHOT_COPYING)
@@ -271,8 +269,8 @@ raft_node_watch_repair(RaftNode *node)
 
 /*
  * Returns true if this node is the leader, and other members are eligible to lead, but none of them
- * could take over now.  Two voters never survive their leader, as raft_check() says; instead of
- * warning forever, we then only ask whether a switchover is possible.
+ * could take over now.  A group of two voters can never survive the loss of its leader, which raft_check()
+ * reports.  Instead of warning about that forever, we then only check whether a switchover is possible.
  */
 static bool
 is_missing_successor(const RaftNode *node)
@@ -295,7 +293,10 @@ is_missing_successor(const RaftNode *node)
 	return has_candidates && (voters > 2 || !has_ready);
 }
 
-/* Returns true if back pressure may go by this peer: it could take over, but for its replay lag. */
+/*
+ * Returns true if back pressure, which slows down the leader's writers until a follower catches up, should
+ * consider this peer: one that could take over the leadership, apart from its replay lag.
+ */
 static bool
 may_set_pace(const RaftNode *node, const RaftPeerStatus *peer)
 {

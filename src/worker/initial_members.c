@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * initial_members.c
- *	  The first members of a group agree on whose state the group begins with.
+ *	  The initial members of a group agree on whose state the group begins with.
  *
- * What a database had before its log began is in no entry.  So only one member, the source, starts
- * with its own state: the one that has data, or else the first one.  The others create their logs
- * after a snapshot of it at index 1.  The first election needs all members (formation.c), so no
- * node leads or counts before all have the same state.
+ * The log has no entries for the data that a database had before the log began.  So only one member, the source,
+ * starts with its own state: the one that has data, or else the first one.  The others create their logs after
+ * installing a Raft snapshot of that state, at log index 1.  The first election needs all members (formation.c),
+ * so no node leads or votes before all have the same state.
  *
  * This happens before the node runs, so the node worker may still wait for answers.
  *
@@ -30,8 +30,8 @@
 #include "worker/initial_members.h"
 
 /*
- * Bounds of the delay after which a founding member asks the other members for their state again.
- * A member wakes us when it has started, so this polling matters only if we miss that wake-up.
+ * Bounds of the delay after which an initial member asks the other members for their state again.  A member wakes
+ * us when it has started, so this polling matters only if we miss that wake-up.
  */
 #define FIRST_DELAY_MS		200
 #define LONGEST_DELAY_MS	5000
@@ -46,10 +46,8 @@
 typedef enum State
 {
 	INITIAL_MEMBER_UNKNOWN,		/* the member has not answered, or not as a member of this group */
-	INITIAL_MEMBER_EMPTY,		/* the member waits for the other founding members; its database is
-								 * empty */
-	INITIAL_MEMBER_DATA,		/* the member waits for the other founding members; its database
-								 * has objects */
+	INITIAL_MEMBER_EMPTY,		/* the member waits for the other initial members; its database is empty */
+	INITIAL_MEMBER_DATA,		/* the member waits for the other initial members; its database has objects */
 
 	/*
 	 * the member has a log or a Raft snapshot, or is fetching a snapshot, but its node is not
@@ -58,8 +56,7 @@ typedef enum State
 	INITIAL_MEMBER_BUSY,
 	INITIAL_MEMBER_SOURCE,		/* the member is running with its own data, which the other members
 								 * copy */
-	INITIAL_MEMBER_COPY,		/* the member is running with a Raft snapshot of another founding
-								 * member's data */
+	INITIAL_MEMBER_COPY,		/* the member is running with a Raft snapshot of another initial member's data */
 	INITIAL_MEMBER_FORMED		/* the member has applied a configuration after the first, so the
 								 * group is formed */
 } State;
@@ -142,7 +139,7 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 {
 	const char *values[4];
 
-	/* A member's first Raft snapshot ends the sessions there, which may include ours. */
+	/* When a member installs its first Raft snapshot, it terminates its sessions, which may include ours. */
 	if (answer->is_not_ready)
 		return "is not ready yet";
 	if (answer->error != NULL)
@@ -165,7 +162,7 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 }
 
 /*
- * Asks all other members of the first configuration for their state, and fills *initial members.
+ * Asks all other members of the first configuration for their state, and fills *initial_members.
  *
  * If is_new is true, the query also wakes their node workers, so that they ask this node again.
  * Only our first query does that; otherwise the members would wake each other forever.
@@ -299,8 +296,8 @@ check_not_formed(const InitialMembers *initial_members)
 }
 
 /*
- * Stores "text", the reason why this node still waits for the other founding members, and the hint
- * as the group's error in shared memory.  Also logs them, at a limited rate.
+ * Stores "text", the reason why this node still waits for the other initial members, and the hint as the group's
+ * error in shared memory.  Also logs them, at a limited rate.
  */
 static void
 report(RaftGroup *group, const char *text, const char *hint)
@@ -313,7 +310,7 @@ report(RaftGroup *group, const char *text, const char *hint)
 }
 
 /*
- * Returns the position in "initial members" of the member whose data this node begins with, which may be
+ * Returns the position in initial_members->members of the member whose data this node begins with, which may be
  * this node itself.  If that is not known yet, reports why and returns -1.
  */
 static int

@@ -1,22 +1,22 @@
 /*-------------------------------------------------------------------------
  *
  * pace.c
- *	  When work waits a little, so that more of it is done at once.
+ *	  Delays proposals and the applier a little, so that they work in larger batches.
  *
  * A batch costs a write, a flush, messages and several wake-ups on each node, however few entries
  * it has.  So a leader leaves transactions in the queue
  *
  *	- while its last batch is not durable (worker.c),
- *	- while that is not committed, if the followers are near,
- *	- while many others wait in the commit order (raft_commit_order_batch_is_due()), and
+ *	- while that batch is not committed, if the followers are near,
+ *	- while many sessions wait in the commit order (raft_commit_order_batch_is_due()), and
  *	- if the disk is slow, until the clients that have just got their answers are back.
  *
  * Followers are near if they have lately confirmed a batch about as soon as our own disk.  If they
- * take longer now, then they are busy, and more batches would make it worse.  To distant ones,
- * several batches are in flight at a time.
+ * take longer now, then they are busy, and more batches would make it worse.  To distant followers, several
+ * batches are in flight at a time.
  *
  * A transaction that just misses a flush waits for the whole of it.  Busy clients would do so each
- * time, since they need a moment for their next one.  So we give them three quarters of a flush's
+ * time, since they need a moment to send their next transaction.  So we give them three quarters of a flush's
  * duration, rounded up to milliseconds.
  *
  * A single client never waits for any of this, and safety does not depend on it.
@@ -210,9 +210,12 @@ raft_pace_deadline(RaftNode *node)
 /* --- heartbeats --- */
 
 /*
- * Only a leader's interval changes, so followers time out as early as ever.  The length of a lease does
- * not depend on it either.  The main group keeps the configured interval, because its messages carry the
- * priorities by which the server is chosen.  So does a leader that begins to miss its majority.
+ * Returns the heartbeat interval that the core should use now, which is longer in an idle group.
+ *
+ * Only a leader's interval changes, so followers time out as early as ever.  The length of a lease does not depend
+ * on it either.  The main group keeps the configured interval, because its messages carry the priorities by which
+ * we choose the server that leads all groups.  So does a leader that has not heard from a majority for half an
+ * election timeout.
  */
 RaftTime
 raft_node_heartbeat_interval(RaftNode *node)

@@ -12,7 +12,7 @@
  */
 #include "worker/probe.h"
 
-/* Keep libpq-be.h from including the GSSAPI headers; see session/read_only.c. */
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
 #include <fcntl.h>

@@ -48,11 +48,11 @@ typedef struct RaftProbe
 	bool		is_dropped;		/* for RAFT_PROBE_TABLESPACE: the tablespace is no longer in
 								 * pg_tblspc */
 
-	/* for a test whose runs all node workers share; otherwise zero */
+	/* These fields are zero unless all node workers of the server share the runs of this probe. */
 	RaftSharedProbe *shared;
-	RaftTime	own_run;		/* the last run that this process has started */
-	RaftTime	seen_run;		/* the last run, of any process, for which we have waited */
-	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = it is over */
+	RaftTime	own_run;		/* start time of the last run that this process has started */
+	RaftTime	seen_run;		/* start time of the last run, by any process, for whose result we have waited */
+	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = we are not waiting */
 } RaftProbe;
 
 /* Sets the path and the host of a RAFT_PROBE_POSTMASTER from the settings, in the current memory context. */
@@ -65,7 +65,7 @@ extern void raft_probe_find_postmaster(RaftProbe *probe);
 extern int	raft_probe_start(RaftProbe *probe);
 
 /*
- * For emit_log_hook: keeps log_connections from reporting the connections by which the node worker
+ * For emit_log_hook: suppresses the messages of log_connections about the connections by which the node worker
  * tests the postmaster.
  */
 extern void raft_probe_filter_log(ErrorData *edata);

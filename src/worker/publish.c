@@ -100,8 +100,9 @@ publish_links(RaftNode *node)
 }
 
 /*
- * Notes whether this node has applied all that its leader has committed.  If it had until now, as in an idle
- * group, then a new entry has only just been committed.
+ * Notes whether this node has applied all that its leader has committed, and when that was last so.  If it was so
+ * at the previous call, as in an idle group, then any entry that is missing has only just been committed, so the
+ * lag starts now.
  */
 static void
 note_caught_up(RaftNode *node, const RaftStatus *status)

@@ -49,11 +49,11 @@ received_reason(RaftNode *node, const RaftMessage *message)
 {
 	if (message->n_entries > 0)
 		return pnstrdup((const char *) message->entries[0].data, message->entries[0].size);
-	return psprintf(message->transfer.resigned ? "leader \"%s\" is stopping" : "leader \"%s\" hands over",
+	return psprintf(message->transfer.resigned ? "leader \"%s\" is stopping" : "leader \"%s\" transfers the leadership",
 					raft_node_member_name(node, message->from));
 }
 
-/* Returns why this follower no longer has a leader, if that has not asked it to take over. */
+/* Returns a text that says why this follower has lost its leader, unless the leader has asked it to take over. */
 static char *
 lost_leader_reason(RaftNode *node)
 {
@@ -171,7 +171,10 @@ raft_node_explain_role(RaftNode *node, const RaftEvent *event, const RaftAction 
 	}
 }
 
-/* A full log must last for as many elections as possible, so its reserve gets only empty entries. */
+/*
+ * Stores this node's name and the reason for its election in a new leader's first entry.  We leave the entry empty
+ * if it would have to use the log's reserve, which must last for as many elections as possible.
+ */
 void
 raft_node_describe_election(RaftNode *node, RaftEntry *noop)
 {

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * retention.c
- *	  Finds the member that holds back the log, because it lacks entries, and warns
- *	  before the log is full.
+ *	  Finds the member for which the log must keep old entries, and warns before the log is full.
  *
  * We always record what each member has confirmed, because it would be too late to start with that
  * when the log is full.  But the member is reported only if the log has more than its usual
@@ -52,11 +51,12 @@ note_confirmed(RaftNode *node, RaftNodeId id, RaftIndex index)
 }
 
 /*
- * Returns the member that keeps old entries from being dropped because it is furthest behind, or
- * NULL. That may be this node, whose applied index counts. Only a leader knows what others lack.
+ * Returns the member that is furthest behind, if old entries cannot be dropped because of it; otherwise NULL.
+ * That may be this node, for which we use the applied index.  Only a leader knows which entries the others are
+ * missing.
  *
- * If "kept_for_others" is false, the log is too full to keep entries for other members. Then this
- * node itself is returned, unless it has applied all committed entries.
+ * If "kept_for_others" is false, the log is too full to keep entries for other members.  Then this node itself is
+ * returned, unless it has applied all committed entries.
  */
 static const RaftConfirmed *
 find_laggard(RaftNode *node, bool kept_for_others)
@@ -165,7 +165,7 @@ raft_node_watch_log(RaftNode *node)
 	if (crowded && laggard != NULL)
 	{
 		out->retention.by = laggard->id;
-		/* if a member has not confirmed anything to this leader, we do not know what it lacks */
+		/* if a member has not confirmed anything to this leader, we do not know what it is missing */
 		out->retention.from = laggard->index == 0 ? 0 : laggard->index + 1;
 		out->retention.since = GetCurrentTimestamp() - (TimestampTz) (node->now - laggard->since);
 	}

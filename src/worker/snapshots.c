@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * snapshots.c
- *	  Snapshots for a node that joins, or whose log cannot be continued.
+ *	  Requests Raft snapshots for a node that joins, or whose log cannot be continued.
  *
  * The snapshot worker (src/replication/snapshot) does the work.  This file passes on the core's
  * requests, tells the core what was installed, and restarts the log after it.
@@ -38,16 +38,16 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin, const c
 }
 
 /*
- * Requests a snapshot at index "least" or later, with back-off, since the core asks again with
- * every heartbeat.  We pass the leader's connection string, because a leader that has joined while
- * this node was absent is not in our configuration.
+ * Requests a Raft snapshot at log index "least" or later, with back-off, since the core asks again with every
+ * heartbeat.  We pass the leader's connection string, because a leader that has joined while this node was absent
+ * is not in our configuration.
  */
 void
 raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 {
 	/* a witness that leads cannot give a snapshot, but another member may */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
-	const char *reason = "this node lacks entries that are no longer in the leader's log";
+	const char *reason = "this node does not have entries that are no longer in the leader's log";
 
 	node->source_named_at = node->now;
 	if (node->now < node->next_snapshot ||
@@ -56,7 +56,7 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 							  reason) == 0)
 		return;
 	ereport(LOG,
-			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader",
+			(errmsg("Raft node \"%s\" does not have entries that are no longer in the log of its leader",
 					node->name),
 			 node->group->is_witness ?
 			 errdetail("Its log will continue at index %llu or later.",
@@ -68,8 +68,8 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 }
 
 /*
- * Reports a newly installed snapshot to the core.  Call this before reading the applier's progress,
- * which may already include the snapshot.
+ * Reports a newly installed Raft snapshot to the core.  Call this before reading the applier's progress, which may
+ * already include the snapshot.
  */
 void
 raft_node_observe_snapshot(RaftNode *node)
@@ -127,7 +127,11 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 					(unsigned long long) write->base)));
 }
 
-/* A member without room needs a snapshot, too, if it is stuck and repairs itself. */
+/*
+ * Publishes whether this leader is sending a Raft snapshot that the group needs before it can commit again.  That
+ * is so if the core says that no quorum is possible without a snapshot.  We also assume it if a quorum's logs have
+ * long been full, because a member with a full log may be stuck and be repairing itself with our snapshot.
+ */
 void
 raft_node_watch_source(RaftNode *node, bool is_stalled)
 {

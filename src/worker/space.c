@@ -18,7 +18,7 @@
  * the queue until there is room, and are refused if that takes too long.
  *
  * Entries are dropped lazily, so that raft.log shows some history, and in large steps, because
- * dropping entries is also a write.  Those that a member lacks are kept, and the table grows
+ * dropping entries is also a write.  Entries that a member is missing are kept, and the table grows
  * (server/log/size.c), until they fill three quarters of its capacity.
  *
  *-------------------------------------------------------------------------
@@ -36,8 +36,8 @@
 								 * usual size */
 
 /*
- * While a member that lacks entries is catching up, they are kept until the log is this many
- * percent full, instead of RAFT_LOG_HOLD_PERCENT.
+ * While a member that is missing entries is catching up, they are kept until the log is this many percent full,
+ * instead of RAFT_LOG_HOLD_PERCENT.
  */
 #define CATCH_UP_PERCENT	90
 
@@ -47,7 +47,7 @@
  */
 #define STUCK_PATIENCE_MS	10000
 
-/* Limits the rate of the warning that entries are dropped which a member lacks. */
+/* Limits the rate of the warning that entries are dropped which a member does not have. */
 static RaftLogThrottle laggards = {0};
 
 /*
@@ -123,8 +123,11 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 }
 
 /*
- * The members' logs may be full because a table has filled their disks, and then only its DROP helps
- * (apply/discard.c).  So that gets half of what quorum_room() leaves; a configuration needs the rest.
+ * Returns the bytes that a transaction may use in the logs if it drops or truncates a table.
+ *
+ * The members' logs may be full because a table has filled their disks, and then only dropping that table helps
+ * (apply/discard.c).  So such a transaction may use half of the room that quorum_room() keeps free; we leave the
+ * rest for a configuration entry.
  */
 uint64
 raft_node_drop_room(RaftNode *node)
@@ -166,7 +169,7 @@ end_of_patience(const RaftNode *node, RaftTime since)
  * Returns true if a proposal should stay in the queue until the logs have room for it.
  *
  * The timeout counts from the start of the shortage, not for each proposal.  Otherwise transactions
- * would keep waiting, and their locks would block the snapshot that makes room.
+ * would keep waiting, and their locks would block the Raft snapshot that makes room.
  */
 bool
 raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
@@ -194,8 +197,8 @@ raft_node_quorum_stays_full(RaftNode *node)
 }
 
 /*
- * Returns true if entries are uncommitted, and a member that still answers lacks them and probably
- * has no room for them: it is unhealthy, or needs a Raft snapshot.
+ * Returns true if entries are uncommitted, and a member that still answers does not have them and probably has no
+ * room for them: it is unhealthy, or needs a Raft snapshot.
  */
 static bool
 commit_needs_room(const RaftStatus *status, RaftTime now)
@@ -307,9 +310,9 @@ raft_node_is_full_of_chunks(RaftNode *node)
 }
 
 /*
- * Drops applied entries although a member still lacks them, if the log is too full or spans too
- * many terms.  That member will need a Raft snapshot.  If the log is too full, the newest third of
- * it is kept for members that are only slow.
+ * Drops applied entries although a member does not have them yet, if the log is too full or spans too many terms.
+ * That member will need a Raft snapshot.  If the log is too full, the newest third of it is kept for members that
+ * are only slow.
  */
 static void
 give_up_laggards(RaftNode *node, const RaftStatus *status)
@@ -329,7 +332,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
 		return;
 	if (raft_log_throttle_due(&laggards, ""))
 		ereport(WARNING,
-				(errmsg("dropping entries %llu to %llu of the Raft log, which a member lacks",
+				(errmsg("dropping entries %llu to %llu of the Raft log, which a member does not have",
 						(unsigned long long) status->first, (unsigned long long) upto),
 				 errdetail("It will take a snapshot from another member."),
 				 errhint("A member can be away for longer if \"raft_pg.max_log_size\" and the disk are larger.")));

@@ -3,9 +3,9 @@
  * transfer.c
  *	  Leadership transfers: requested by a session, planned by the core, or because this process ends.
  *
- * The core plans one if a member has a higher priority, or if this node has lost its vote.
- * Requested and planned ones drain the clients first (server/group/drain.c).  An unhealthy leader
- * does not wait for that: the core hands over by itself.
+ * The core plans a transfer if a member has a higher priority, or if this node has lost its vote.  Requested and
+ * planned transfers drain the clients first (server/group/drain.c).  An unhealthy leader does not wait for that:
+ * the core transfers the leadership by itself.
  *
  * The groups of a server move together.  The main group (server/group/priority.c) chooses the server,
  * and each leader publishes its RaftReadiness to go there:
@@ -13,13 +13,13 @@
  *		main group								each other group
  *		publishes its destination ------------>	waits until its peer there is ready
  *		drains once all may	<------------------	RAFT_MAY_DRAIN; drains while the main group does
- *		hands over once all may	<--------------	RAFT_MAY_TRANSFER; keeps its clients held
- *		learns of its new leader ------------->	hands over
+ *		transfers once all may	<--------------	RAFT_MAY_TRANSFER; keeps its clients held
+ *		learns of its new leader ------------->	transfers
  *
  * In a failover, the other groups let the main group elect its leader first, and then campaign on that
  * server.  But the logs decide who can win each election.  So a node that wins on the wrong server
- * is only an interim leader.  It admits no clients, whose sessions would end a second time, and hands
- * over as soon as it can.  If it cannot do so in time, it serves them after all.
+ * is only an interim leader.  It admits no clients, whose sessions would end a second time, and transfers the
+ * leadership as soon as it can.  If it cannot do so in time, it serves them after all.
  *
  *-------------------------------------------------------------------------
  */
@@ -38,12 +38,12 @@
 #define RESIGN_US	(200 * 1000)
 
 /*
- * How long drained clients wait at most, besides one heartbeat interval, for the successor to apply
- * their last transactions.  It grows by as much with each further drain for the same transfer.
+ * In a switchover, we block the drained clients for at most this long plus one heartbeat interval, while the
+ * successor applies their last transactions.  Each further drain for the same transfer adds the same time again.
  */
 #define HOLD_US		(300 * 1000)
 
-/* For how many heartbeat intervals an interim leader waits for a known successor to get ready. */
+/* For how many heartbeat intervals an interim leader (see above) waits for a known successor to get ready. */
 #define INTERIM_HEARTBEATS	10
 
 /* For how many heartbeat intervals a node lets the server that leads the main group campaign first. */
@@ -52,20 +52,28 @@
 /* For how many election timeouts the other groups wait for the main group to get a leader. */
 #define FOLLOW_TIMEOUTS		2
 
-/* In an urgent transfer, this fraction of an election timeout takes the place of raft_pg.drain_timeout. */
+/*
+ * A transfer is urgent if the group belongs on another server (see is_urgent()).  Its drain then lasts at most the
+ * election timeout divided by this number, even if raft_pg.drain_timeout is longer.
+ */
 #define URGENT_DRAINS_PER_TIMEOUT	4
 
-/* How often a server that has work left looks at its groups while a leader is being chosen. */
+/*
+ * While the main group chooses the server that is to lead, a node that raft_successor_priority() has given a lower
+ * priority computes it again at this interval.
+ */
 #define CHOOSING_INTERVAL_US	5000
 
 /* --- following the main group --- */
 
 /*
- * Returns the id of the peer to which this leader should hand over to stay with the main group, or
- * 0.  Stores in *permitted how far the main group lets it go now.
+ * Returns the id of the peer to which this leader should transfer the leadership, so that it stays on the same
+ * server as the main group's leader, or 0.  Stores in *permitted how far the main group lets that transfer proceed
+ * now.
  *
- * We follow only soon after our election or the main group's departure, and only once in each of its
- * terms.  So even servers that disagree about the main group cannot pass a group back and forth.
+ * We follow only soon after our election, or after the main group's leadership has left this server, and only once
+ * in each of the main group's terms.  So even servers that disagree about the main group cannot pass a group back
+ * and forth.
  */
 static RaftNodeId
 follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitted)
@@ -109,8 +117,10 @@ follow_main_group(RaftNode *node, RaftGroup *main_group, RaftReadiness *permitte
 }
 
 /*
- * An election on the wrong server would cost a transfer and a second election.  We wait only for a limited
- * time, and not for a candidate that lacks entries of ours.  Waiting never affects our votes.
+ * Returns true if this node should put off its election, so that the server which leads the main group can win it.
+ *
+ * A win on the wrong server would cost a transfer and a second election.  We wait only for a limited time, and not
+ * at all if we have heard from a candidate whose log is older than ours.  Waiting never affects how we vote.
  */
 bool
 raft_node_awaits_main_group(RaftNode *node)
@@ -144,7 +154,10 @@ raft_node_awaits_main_group(RaftNode *node)
 		Max(node->timed_out_at, contact + raft_idle_heartbeat_interval()) + heartbeat;
 }
 
-/* Lets an interim leader wait for another INTERIM_HEARTBEATS, but not beyond node->follow_until. */
+/*
+ * Lets an interim leader keep clients out for another INTERIM_HEARTBEATS while it waits for a successor, but not
+ * beyond node->follow_until.
+ */
 static void
 prolong_interim(RaftNode *node)
 {
@@ -153,9 +166,11 @@ prolong_interim(RaftNode *node)
 }
 
 /*
- * The main group's own leader may be on the wrong server too, unless the previous leader has chosen
- * it.  It learns the others' priorities only from their answers.  During an adoption, the
- * application is already here.
+ * Decides whether a node that has just won an election begins as an interim leader.
+ *
+ * The main group's own leader may be on the wrong server too, unless the previous leader has chosen it, because it
+ * learns the other members' priorities only from their answers.  A group that is being adopted has no interim
+ * leader, since the application is already running on this server.
  */
 void
 raft_node_begin_interim(RaftNode *node)
@@ -174,9 +189,12 @@ raft_node_begin_interim(RaftNode *node)
 }
 
 /*
- * From the loss of the main group's leader until an interim leader must have chosen the next, its
- * nodes use raft_successor_priority().  Once there is an interim leader we poll for that short time,
- * so that no applier has to wake the workers of other groups.
+ * Returns the priority that the core should have now.
+ *
+ * After the main group has lost its leader, and until an interim leader must have chosen the next one, its nodes
+ * use raft_successor_priority(), which also considers the work that the server has left in its other groups.  Once
+ * there is an interim leader, we poll for that short time, so that no applier has to wake the node workers of
+ * other groups.
  */
 uint32
 raft_node_priority(RaftNode *node)
@@ -200,7 +218,10 @@ raft_node_priority(RaftNode *node)
 
 /* --- requested or planned --- */
 
-/* Returns true if the group belongs on the server of this peer (0 = none), and not on ours. */
+/*
+ * Returns true if a transfer to the peer with this id (0 = none) is urgent: its priority says that the group
+ * belongs on its server, and not on ours.
+ */
 static bool
 is_urgent(RaftNode *node, RaftNodeId id)
 {
@@ -210,9 +231,9 @@ is_urgent(RaftNode *node, RaftNodeId id)
 }
 
 /*
- * Returns true if clients must not be held for this peer, because it has not applied
- * node->transfer_goal.  Until it has tried, it does not know that an entry takes long, fails, or
- * leaves an index to build, and so it still seems ready.
+ * Returns true if we must not block clients for a transfer to this peer yet, because it has not applied
+ * node->transfer_goal.  Until the peer has tried to apply an entry, it does not know that the entry takes long,
+ * fails, or leaves an index to build, and so it still reports that it is ready.
  */
 static bool
 is_behind(RaftNode *node, const RaftPeerStatus *peer)
@@ -228,7 +249,10 @@ lags_by_drain(RaftNode *node, const RaftPeerStatus *peer)
 		raft_member_may_lead(peer->flags);
 }
 
-/* Returns whether this peer's server could take the other groups too: at most RAFT_PEER_READY. */
+/*
+ * Returns how ready this peer's server is to lead our server's other groups too.  The result is at most
+ * RAFT_PEER_READY.
+ */
 static RaftReadiness
 takes_others(RaftNode *node, const RaftPeerStatus *peer)
 {
@@ -281,8 +305,9 @@ find_successor(RaftNode *node, uint32 wanted)
 }
 
 /*
- * Returns the member to which the core plans to hand over, or 0.  If that is urgent, another one of the
- * same class may be better, since the core does not know who could take our other groups.
+ * Returns the member to which the core plans to transfer the leadership, or 0.  If that transfer is urgent, we may
+ * choose another member to which it would be urgent too, since the core does not know which server could also lead
+ * our other groups.
  */
 static RaftNodeId
 find_planned(RaftNode *node)
@@ -313,7 +338,7 @@ end_drain(RaftNode *node)
 	node->drain_began = node->drain_at = node->hold_until = 0;
 }
 
-/* Tells the core to hand over to this peer. */
+/* Tells the core to transfer the leadership to this peer. */
 static void
 begin_transfer(RaftNode *node, RaftNodeId peer)
 {
@@ -324,10 +349,11 @@ begin_transfer(RaftNode *node, RaftNodeId peer)
 }
 
 /*
- * Returns true if this interim leader's priority may be low only because the other groups are electing
- * their leaders here.  A node that campaigns has no quorum and may lack entries, and then it has its first
- * entry to apply.  Among many groups, one often needs a second attempt, because a voter has heard the failed
- * leader a moment longer.  So we allow one idle heartbeat interval from the last campaign on.
+ * Returns true if this interim leader's priority may be low only because the other groups are just electing their
+ * leaders on this server.  A node that campaigns has no quorum and may be missing entries, and after winning it
+ * has to apply its first entry; both lower the server's priority.  Among many groups, one often needs a second
+ * attempt, because a voter has heard the failed leader a moment longer.  So we allow one idle heartbeat interval
+ * after the last campaign.
  */
 static bool
 awaits_own_elections(RaftNode *node)
@@ -347,7 +373,7 @@ awaits_own_elections(RaftNode *node)
  * priority, because the leadership would probably move again.
  *
  * A server with a higher raft_pg.priority may need a moment to catch up, or to hear from the other
- * groups' new leaders.  We wait for it only half as long as those wait for us.  A peer that has not
+ * groups' new leaders.  We wait for it only half as long as those leaders wait for us.  A peer that has not
  * answered may be the failed leader, so it gets just one heartbeat interval.
  */
 static bool
@@ -369,8 +395,9 @@ awaits_better(RaftNode *node, uint64 priority)
 }
 
 /*
- * Makes an interim leader hand over, wait, or admit clients.  "followed" is the result of
- * follow_main_group().  The main group itself goes by the priorities, once a majority has answered.
+ * Decides whether an interim leader transfers the leadership, goes on waiting, or admits clients after all.
+ * "followed" is the result of follow_main_group().  The main group itself chooses by the members' priorities, once
+ * a majority has answered.
  */
 static void
 continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
@@ -389,7 +416,10 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
 		if (node->established_at == 0)
 			node->established_at = node->now;
 
-		/* Set the bit for a server that leads: raft_group_priority() may not have seen that yet. */
+		/*
+		 * The lowest bit of a priority marks a server that leads.  Set it in ours, because raft_group_priority()
+		 * may not have seen our election yet.
+		 */
 		if (peer != NULL && peer->priority <= (node->priority | 1))
 			peer = NULL;
 		if (awaits_better(node, peer != NULL ? peer->priority : node->priority))
@@ -406,20 +436,23 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
 }
 
 /*
- * Begins or continues the drain for a transfer to this peer.  Returns true if we can hand over now.
+ * Begins or continues the drain for a transfer to this peer.  Returns true if we can transfer the leadership now.
  *
  * The successor may need long to apply a large transaction that commits during the drain.  As
- * leader it would take no writes meanwhile, and hand the leadership back.  So it must report that
- * it has applied everything and is still ready, once before the drain and once after it.  If the
- * second report does not come soon, the clients continue until it does, and are then drained again.
- * They wait longer each time, or a batch job that commits in every drain would prevent the transfer.
+ * leader it would take no writes during that time, and would give the leadership back.  So it must report that it
+ * has applied everything and is still ready, once before the drain and once after it.  If the second report does
+ * not come soon, the clients continue until it does, and are then drained again.  They wait longer each time, or a
+ * batch job that commits in every drain would prevent the transfer.
  */
 static bool
 drain(RaftNode *node, const RaftPeerStatus *peer)
 {
 	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 
-	/* While the groups are apart, some clients are refused, and others wait with their locks. */
+	/*
+	 * Keep an urgent drain short: while our groups have their leaders on different servers, some clients are
+	 * refused, and others wait while they hold locks.
+	 */
 	if (node->group->is_leaving_urgently)
 		timeout = Min(timeout, raft_election_timeout() / URGENT_DRAINS_PER_TIMEOUT);
 	if (node->drain_began == 0)
@@ -427,7 +460,10 @@ drain(RaftNode *node, const RaftPeerStatus *peer)
 	node->drain_at = raft_drain_advance(node->group, node->drain_began, node->now, timeout);
 	if (node->drain_at == node->now)
 	{
-		/* The phase has changed, perhaps to let clients commit again for another group's sake. */
+		/*
+		 * The drain has entered another phase.  That may let clients commit again, for another group's sake, so we
+		 * must start our wait for the successor again.
+		 */
 		node->state_changed = true;
 		node->hold_until = 0;
 	}
@@ -446,7 +482,7 @@ drain(RaftNode *node, const RaftPeerStatus *peer)
 }
 
 /*
- * Takes the transfer to the peer with this id (0 = none) as far as the other groups permit, and
+ * Advances the transfer to the peer with this id (0 = none) as far as this server's other groups permit, and
  * publishes for them how far it has come.
  */
 static void
@@ -474,8 +510,9 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 }
 
 /*
- * Publishes since when a pending transfer has had to wait for a peer's indexes.  Sessions then leave
- * the peers no further ones to build (session/write_checks.c), or the wait might never end.
+ * Publishes since when a pending transfer has been waiting for a peer to build its indexes.  From then on,
+ * sessions may not create further indexes that are slow to build (session/write_checks.c), or the wait might never
+ * end.
  */
 static void
 watch_builds(RaftNode *node, bool is_pending, RaftNodeId wanted)
@@ -494,8 +531,11 @@ watch_builds(RaftNode *node, bool is_pending, RaftNodeId wanted)
 }
 
 /*
- * A successor that was named, or is preferred for its priority, must be able to take all groups.  If
- * this node just has to leave, a group that cannot come along does not keep the others here.
+ * Advances a requested or planned transfer of the leadership by one step.
+ *
+ * A successor that the user has named, or that is preferred for its priority, must be able to lead all of this
+ * server's groups.  But if this node just has to give up the leadership, we do not wait for a group that cannot
+ * move to the same server.
  */
 void
 raft_node_transfer_leadership(RaftNode *node)
@@ -542,7 +582,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 
 	if (successor != 0)
 		ereport(LOG,
-				(errmsg("Raft node \"%s\" hands leadership over to node \"%s\": %s",
+				(errmsg("Raft node \"%s\" transfers the leadership to node \"%s\": %s",
 						node->name, raft_node_member_name(node, successor), node->transfer_reason),
 				 raft_errevent(RAFT_SUBJECT_ROLE)));
 	else
@@ -562,7 +602,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 /* --- before the end --- */
 
 /*
- * Hands the leadership over to another node, because this process is about to exit.
+ * Transfers the leadership to another node, because this process is about to exit.
  *
  * When the server shuts down, all processes are signaled at the same time, including those that
  * receive messages of other nodes. So we only wait until the message to the successor has been
@@ -577,7 +617,7 @@ raft_node_resign(RaftNode *node)
 	if (node->role != RAFT_LEADER || node->published.n_peers == 0)
 		return;
 
-	/* Hold interrupts: SIGTERM has also set a query cancel, which must not abort the handover. */
+	/* Hold interrupts: SIGTERM has also set a query cancel, which must not abort the transfer. */
 	HOLD_INTERRUPTS();
 	node->now = raft_now();
 	node->successor = 0;

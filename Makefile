@@ -75,7 +75,7 @@ endif
 # Bitcode, for inlining into JIT-compiled queries, would be useless here.
 override with_llvm = no
 
-# Defines own_goals, which need no PGXS.  A package that only builds the library may lack the file.
+# Defines own_goals, which need no PGXS.  A package that only builds the library may not have the file.
 .DEFAULT_GOAL := all
 -include $(here)/test/goals.mk
 

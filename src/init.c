@@ -112,7 +112,7 @@ watch_groups(void)
 
 /*
  * Warns if the operating system would not let raft_pg.max_groups groups run.  PostgreSQL says by itself
- * if it lacks shared memory or semaphores, and no process needs more file descriptors with more groups.
+ * if it does not have shared memory or semaphores, and no process needs more file descriptors with more groups.
  */
 static void
 check_process_limit(void)

@@ -377,7 +377,7 @@ prepare_release()
     commit=$(release_commit)
     install_packages git
     git -C "$top" cat-file -e "$commit^{commit}" ||
-        die "this clone lacks the last release, commit \"$commit\": try git fetch --unshallow"
+        die "this clone does not have the last release, commit \"$commit\": try git fetch --unshallow"
     cp -al "$work/server" "$work/release"
     as_user mkdir "$tree"
     git -C "$top" archive "$commit" Makefile raft_pg.control src | as_user tar -x -C "$tree" &&

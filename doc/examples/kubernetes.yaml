@@ -49,7 +49,7 @@ spec:
       labels: {app: db}
     spec:
       automountServiceAccountToken: false
-      # Time for the leader to hand over, and for the checkpoint of the shutdown.
+      # Time for the leader to switch over, and for the checkpoint of the shutdown.
       terminationGracePeriodSeconds: 300
       affinity:
         podAntiAffinity:

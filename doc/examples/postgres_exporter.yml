@@ -1,5 +1,5 @@
 # The metric pg_replication_lag_seconds, for the option --extend.query-path of a
-# prometheus-postgres-exporter that lacks it, such as 0.11.  The query suits any standby.
+# prometheus-postgres-exporter that does not have it, such as 0.11.  The query suits any standby.
 
 pg_replication:
   master: true

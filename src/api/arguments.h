@@ -22,7 +22,7 @@ text_arg(FunctionCallInfo fcinfo, int argument)
 	return PG_ARGISNULL(argument) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(argument));
 }
 
-/* Returns the value of a boolean argument; null counts as false. */
+/* Returns the value of a boolean argument; null is treated as false. */
 static inline bool
 bool_arg(FunctionCallInfo fcinfo, int argument)
 {

@@ -207,7 +207,10 @@ raft_sql_barrier(PG_FUNCTION_ARGS)
 	PG_RETURN_INT64((int64) raft_barrier(timeout_arg(fcinfo, 0)));
 }
 
-/* raft.finish_cross_group_change() commits or discards the changes in raft.cross_group_changes. */
+/*
+ * raft.finish_cross_group_change() commits or discards the changes in table raft.cross_group_changes.  Those are
+ * changes of roles or of a database that one group commits and another one replicates.
+ */
 Datum
 raft_sql_finish_cross_group_change(PG_FUNCTION_ARGS)
 {

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * progress.c
- *	  What our processes do: the rows of pg_stat_progress_raft_snapshot, and the databases of
- *	  pg_stat_raft_processes.
+ *	  The SQL functions behind the views pg_stat_progress_raft_snapshot and pg_stat_raft_processes.
  *
  *-------------------------------------------------------------------------
  */
@@ -65,8 +64,8 @@ put_received(FunctionCallInfo fcinfo, Oid database, const RaftSnapshotStatus *st
 }
 
 /*
- * Adds the row for a snapshot that this node is sending.  The phase and the amounts are null,
- * because only the receiving node knows how far the transfer has come.
+ * Adds the row for a Raft snapshot that this node is sending.  The phase and the amounts are null, because only
+ * the receiving node knows how far the transfer has come.
  */
 static void
 put_served(FunctionCallInfo fcinfo, Oid database, const RaftServed *served, TimestampTz now)

@@ -83,7 +83,7 @@ put_row(FunctionCallInfo fcinfo, Row *row)
 /* Returns the row as the result of a function with OUT parameters that returns a single row. */
 #define RETURN_ROW(row)		return raft_result_row(fcinfo, (row).values, (row).nulls)
 
-/* Appends an interval column with this many microseconds; a negative number counts as 0. */
+/* Appends an interval column with this many microseconds; a negative number is treated as 0. */
 static inline void
 add_interval(Row *row, int64 microseconds, bool isnull)
 {

@@ -24,8 +24,8 @@
 RAFT_SQL_FUNCTION(raft_sql_alter_system);
 
 /*
- * Returns the name under which raft.settings has a setting: in lower case, and the present one for
- * an old name such as sort_mem.  Raises an ERROR if the setting must not be given to all servers.
+ * Returns the name under which raft.settings has a setting: in lower case, and with an obsolete name such as
+ * sort_mem replaced by the current one.  Raises an ERROR if the setting must not be given to all servers.
  */
 static char *
 shared_name(const char *given)

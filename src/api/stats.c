@@ -286,8 +286,8 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 /*
  * Appends the columns of pg_stat_raft_replication that only the leader knows about a peer; on
  * other nodes they are null.  The peer's match index and lag are unknown until it has confirmed an
- * entry to this leader.  They are null then, so that a peer that is down does not seem to lack the
- * whole log.
+ * entry to this leader.  They are null then, so that a peer that is down does not seem to be missing the whole
+ * log.
  */
 static void
 add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status, const RaftPeerStatus *peer)

@@ -158,7 +158,7 @@ raft_sql_files_preload_library(PG_FUNCTION_ARGS)
 
 /*
  * raft.why_waiting(database) returns why a database that raft_pg.databases covers has no node yet.
- * The result is empty if no starter has given a reason, and null for any other database.
+ * The result is empty if no starter worker has given a reason, and null for any other database.
  */
 Datum
 raft_sql_why_waiting(PG_FUNCTION_ARGS)
@@ -245,7 +245,7 @@ raft_sql_cluster_nodes(PG_FUNCTION_ARGS)
 
 /* --- roles --- */
 
-/* raft.is_main() tells raft_check() whether this database's group governs the server's roles. */
+/* raft.is_main() tells raft_check() whether this database's group replicates the server's roles. */
 Datum
 raft_sql_is_main(PG_FUNCTION_ARGS)
 {
@@ -272,7 +272,10 @@ raft_sql_role_digests(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = begin_result(fcinfo);
 
-	/* The server that has made a prepared change may show it before the others do. */
+	/*
+	 * Leave out the roles of a change that spans groups and is not finished yet: the server that has made the
+	 * change may show it before the others do.
+	 */
 	if (!raft_database_is_replicated(MyDatabaseId) || raft_cross_group_exist())
 		return (Datum) 0;
 	foreach_ptr(RaftRecord, record, raft_roles_comparable(GetActiveSnapshot()))

@@ -33,7 +33,8 @@
 /* The dynamic shared memory between the session and one inspector. */
 typedef struct Request
 {
-	RaftDatabaseTask task;		/* valid in both, since the postmaster has loaded our library */
+	RaftDatabaseTask task;		/* the function to run; its address is the same in both processes, since the
+								 * postmaster has loaded our library */
 	char		argument[256];
 	PGAlignedBlock queue;		/* a shm_mq for the answer */
 } Request;
@@ -42,7 +43,7 @@ typedef struct Request
 struct RaftInspector
 {
 	RaftAnswer *answer;
-	int			encoding;		/* of its database */
+	int			encoding;		/* encoding of the inspector's database */
 	dsm_segment *segment;
 	shm_mq_handle *queue;
 	BackgroundWorkerHandle *worker;
@@ -193,7 +194,10 @@ raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task, const c
 	return inspector;
 }
 
-/* Reads what send_string() has written in an inspector.  The database's name has no encoding, and is kept. */
+/*
+ * Reads a string that an inspector has written with send_string(), and makes it valid in our encoding.  The
+ * database's name has no particular encoding, so we leave it unchanged where it occurs in the string.
+ */
 static char *
 receive_string(StringInfo message, const RaftInspector *inspector)
 {

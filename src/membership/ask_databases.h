@@ -11,7 +11,10 @@
 #include "nodes/pg_list.h"
 #include "server/net/ask.h"
 
-/* Stores rows about the current database in *answer, which is zeroed.  It must not write. */
+/*
+ * A task for an inspector worker: stores rows about the current database in *answer, which is zeroed.  It must not
+ * write to the database.
+ */
 typedef void (*RaftDatabaseTask) (RaftAnswer *answer, const char *argument);
 
 /*
@@ -26,9 +29,10 @@ extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask ta
 									  int max_workers, RaftTime deadline);
 
 /*
- * These do the same for one database, for a process that must not wait.  It needs no transaction.
+ * These do the work of raft_ask_databases() for one database, for a process that must not wait.  It needs no
+ * transaction.
  *
- * raft_inspector_launch() starts the worker, or returns NULL if no slot is free.  answer->name must be set.
+ * raft_inspector_launch() starts the worker, or returns NULL if no worker slot is free.  answer->name must be set.
  * "encoding" is that of the answer; see raft_text_from_encoding().  Whenever our latch has been set, call
  * raft_inspector_finish(), until that returns true because *answer is filled in or the deadline has passed.
  */

@@ -5,9 +5,8 @@
  *	  data that it has.
  *
  * The clone's tables are the group's state at the clone's applied index, exactly as if it had
- * installed a snapshot with that index.  So we record such a snapshot.  The node gets a new id,
- * and a new log that starts at that index: nothing of the original's identity, votes or entries
- * remains.
+ * installed a Raft snapshot with that index.  So we record such a snapshot.  The node gets a new id, and a new log
+ * that starts at that index: nothing of the original's identity, votes or entries remains.
  *
  * This is correct only if nothing was written to the clone after its promotion.  We read the WAL
  * to find that out, because the WAL shows every write, even one made while raft_pg was not loaded.
@@ -210,8 +209,8 @@ raft_clone_check(const RaftNodeRow *stored, bool is_witness)
  * tables in raft.installed as a Raft snapshot at its applied index, and deletes the original's row
  * of raft.node.
  *
- * The original counts as the source of that snapshot.  The original's term is a safe value for
- * source_term, because the entries that it had applied were committed in that term or earlier.
+ * We record the original as the source of that snapshot.  The original's term is a safe value for source_term,
+ * because the entries that it had applied were committed in that term or earlier.
  */
 void
 raft_clone_keep_state(const RaftNodeRow *stored)
@@ -225,8 +224,8 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 
 	/*
 	 * Store the complete applied index in raft.applied.  Until now that table could lag, because a
-	 * transaction that ran on the original counts as applied by its committed xid, which the old
-	 * log records.  The new log will not have those xids.
+	 * transaction that ran on the original is known to be applied by its committed xid, which the old log records.
+	 * The new log will not have those xids.
 	 */
 	raft_applied_store(raft_applied_index_read(&applied, NULL), &applied);
 	raft_assert(!stored->is_witness && stored->adoption == RAFT_ADOPTION_NONE && applied.index != 0);
@@ -243,7 +242,7 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 
 		if (!raft_log_read_base(NULL, log.file, applied.oldest_chunk - 1, &base) ||
 			base.term != applied.term)
-			refuse("Its log lacks the beginning of a large transaction.");
+			refuse("Its log does not have the beginning of a large transaction.");
 		installed.index = base.index;
 		installed.clock = base.clock;
 		installed.configuration =

@@ -13,7 +13,7 @@
  *	starts its workers at commit
  *	installs a member's snapshot (src/worker/snapshots.c)
  *
- * A clone of a member needs no snapshot, because it has the data already (clone.c).
+ * A clone of a member needs no Raft snapshot, because it has the data already (clone.c).
  *
  * The leader gives out each log id only once, because a log that was lost must not be taken for the
  * log that the group knows.  So a server that fails before its commit has to join again, and then
@@ -49,8 +49,7 @@ enum
 
 /*
  * The maximum number of times that a joining server follows a member's referral to the leader,
- * before it gives up with an ERROR.  One is not always enough, because the leader can change
- * meanwhile.
+ * before it gives up with an ERROR.  One is not always enough, because the leader can change while we ask.
  */
 #define MAX_REFERRALS	5
 
@@ -174,7 +173,7 @@ place_of_caller(const char *node, const char *own_place_of_caller, const char *o
  * Connects to the joining server at "conninfo", and raises an ERROR unless that leads to the very
  * database that wants to join.  The session that is joining holds the advisory lock with the key
  * "number" there, so our attempt to take that lock must fail.  Returns the major version of that
- * server.  is_known is true for a starter, whose database must also belong to the same row of
+ * server.  is_known is true for a starter worker, whose database must also belong to the same row of
  * raft.databases as ours: either may be left from an earlier database of the same name.
  */
 static int
@@ -217,8 +216,8 @@ check_clone(RaftGroup *group, const RaftJoinRequest *joining)
 
 /*
  * Raises an ERROR if the joining server has another major version of PostgreSQL than the leader.
- * It could not install its first snapshot, since the catalog rows of one major version mean
- * nothing to another.  Witnesses get no catalog rows, so they may differ.
+ * It could not install its first Raft snapshot, since the catalog rows of one major version mean nothing to
+ * another.  Witnesses get no catalog rows, so they may differ.
  */
 static void
 check_major_version(const RaftJoinRequest *joining, int version)
@@ -236,7 +235,7 @@ check_major_version(const RaftJoinRequest *joining, int version)
  * Raises an ERROR if the joining node's name is neither a member's nor in raft_pg.members,
  * provided that the joining server or this leader is configured by raft_pg.node and
  * raft_pg.members.  If unlisted servers could join, the listed servers could all lose their disks,
- * and found a second group beside the unlisted members.
+ * and bootstrap a second group beside the unlisted members.
  *
  * For raft.admit_known(), also sets the address and kind in *joining, which that caller may not
  * choose.  A node that has a member's name gets that member's address and kind; it is an ERROR if
@@ -309,7 +308,10 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
 		strcmp(self->name, raft_node_name) == 0)
 	{
-		/* Try it: a member that waits for its first snapshot would not learn of a correction. */
+		/*
+		 * Test that connection string now: a member that waits for its first Raft snapshot would not learn of a
+		 * later correction.
+		 */
 		own_conninfo = raft_listed_conninfo();
 		(void) check_way_back(self->name, own_conninfo, raft_take_random_lock(), true);
 	}
@@ -352,7 +354,10 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	raft_check_conninfo(joining->node, joining->place);
 	raft_check_conninfo(joining->node, joining->join_to);
 
-	/* In a new database, another server's starter may be faster than ours.  This is not logged. */
+	/*
+	 * In a new database, another server's starter worker may ask before ours has started the node.  That is
+	 * harmless, so we keep the error out of the server log.
+	 */
 	if (raft_my_group() == NULL && raft_database_label(MyDatabaseId).state == RAFT_DATABASE_CREATING)
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("Raft is not running in this database yet")));
@@ -376,7 +381,7 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	row->log_id = member.log_id;
 	row->is_witness = (member.flags & RAFT_MEMBER_WITNESS) != 0;
 
-	/* The new member needs the active configuration to find a source for its first snapshot. */
+	/* The new member needs the active configuration to find a source for its first Raft snapshot. */
 	raft_group_get_config(group, config);
 	row->bootstrap = (bytea *) cstring_to_text_with_len((char *) config->data, (int) config->size);
 	return NULL;

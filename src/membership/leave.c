@@ -133,7 +133,9 @@ check_dependents(void)
 	}
 }
 
-/* Raises an ERROR if this node has prepared transactions that perhaps no other one can decide. */
+/*
+ * Raises an ERROR if this node has prepared transactions that perhaps no other member could commit or roll back.
+ */
 static void
 check_prepared(void)
 {
@@ -173,7 +175,7 @@ raft_drop_extension(bool cascade)
 	raft_execute(psprintf("DROP EXTENSION " RAFT_EXTENSION "%s", cascade ? " CASCADE" : ""));
 }
 
-/* When the main database leaves, removes the labels of databases without a node. */
+/* When the main database leaves, removes our security label from those other databases that have no node. */
 static void
 unlabel_other_databases(void)
 {
@@ -204,7 +206,9 @@ leave(bool cascade, const RaftCall *others)
 	is_counted = !is_last && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;
 
-	/* Until it is stopped, the reconciler may give this server further databases. */
+	/*
+	 * Stop the main group first: as long as it runs, its reconciler worker may give this server further databases.
+	 */
 	raft_group_stop_for_drop(MyDatabaseId);
 	if (is_last && !cascade)
 		check_prepared();
@@ -253,7 +257,10 @@ raft_drop_database_prepared(RaftCall *call)
 		raft_in_doubt_hooks->roll_back_all();
 }
 
-/* The main database leaves last, so that raft_leave() still exists there after an interruption. */
+/*
+ * Does the work of raft_leave().  If the call covers the whole server, the main database leaves last, so that the
+ * function still exists there and can be called again after an interruption.
+ */
 void
 raft_leave_group(bool cascade)
 {
@@ -270,7 +277,10 @@ raft_leave_group(bool cascade)
 	call.acts = true;
 	if (covers_server)
 	{
-		/* Hand all groups over to one server, or each would choose a successor of its own. */
+		/*
+		 * Transfer the leadership of all groups to one server first, or each group would choose a successor of its
+		 * own.
+		 */
 		if (raft_my_leadership().is_leader && raft_my_leadership().has_quorum)
 			raft_give_up_leadership(raft_group_require(), "raft_leave()");
 		(void) raft_call_in_other_databases(&call);

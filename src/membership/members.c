@@ -4,12 +4,12 @@
  *	  The members of a group, above all the argument "members" of raft_start(): a JSON object
  *	  {"name": "connection string", ..}.
  *
- * Every first member is given the same object, and must derive the same node ids, first
- * configuration and group id from it without asking the others.  The node ids depend only on the
- * names, which are sorted by bytes rather than by a collation.  The group id depends on the names
- * and the initial locations of the members.  So groups that happen to use the same names do not
- * accept each other's messages, while the user or sslmode may differ between nodes.  The group id
- * is derived only once and then stored, so members can be given other addresses later.
+ * Every initial member is given the same object, and must derive the same node ids, first configuration and group
+ * id from it without asking the others.  The node ids depend only on the names, which are sorted by bytes rather
+ * than by a collation.  The group id depends on the names and the initial locations of the members.  So groups
+ * that happen to use the same names do not accept each other's messages, while the user or sslmode may differ
+ * between nodes.  The group id is derived only once and then stored, so members can be given other addresses
+ * later.
  *
  * The type is json, not jsonb, because jsonb would silently drop a duplicate name.
  *

@@ -42,7 +42,7 @@ extern RaftNodeId raft_members_find(const RaftGivenMembers *members, const char 
 
 /*
  * Computes the id of a new group as a hash of the cluster name and the members' names and
- * locations, so that all first members arrive at the same id without talking to each other.
+ * locations, so that all initial members arrive at the same id without talking to each other.
  */
 extern void raft_members_group_id(const RaftGivenMembers *members, const char *cluster_name,
 								  uint8 group_id[RAFT_GROUP_ID_BYTES]);
@@ -79,8 +79,8 @@ extern const RaftGroupMember *raft_member_by_id(RaftGroup *group, RaftNodeId id)
 extern RaftLeadership raft_my_leadership(void);
 
 /*
- * Parses the json object with a new group's first members into *members, and fills in *row with
- * the identity of the member called "name".  Raises an ERROR if there is no such member.
+ * Parses the json object with a new group's initial members into *members, and fills in *row with the identity of
+ * the member called "name".  Raises an ERROR if there is no such member.
  */
 extern void raft_describe_member(const char *name, Datum json, const char *cluster_name,
 								 RaftNodeRow *row, RaftGivenMembers *members);

@@ -23,7 +23,7 @@ typedef struct RaftStartOptions
 {
 	char	   *node;			/* name of this database's node */
 	bool		has_members;	/* true if "members" was given */
-	Datum		members;		/* json object with the first members of a new group */
+	Datum		members;		/* json object with the initial members of a new group */
 	char	   *cluster_name;	/* an extra input for the hash that becomes a new group's id */
 
 	/* This has no counterpart in SQL, and is for a database that starts from settings. */
@@ -31,8 +31,8 @@ typedef struct RaftStartOptions
 } RaftStartOptions;
 
 /*
- * Founds a group, or restarts the node that this database already has, and returns the node's row
- * of raft.node.  The workers start when the transaction commits.
+ * Bootstraps a group, or restarts the node that this database already has, and returns the node's row of
+ * raft.node.  The workers start when the transaction commits.
  */
 extern RaftNodeRow raft_start_node(const RaftStartOptions *wanted);
 
@@ -67,7 +67,7 @@ extern Datum raft_listed_members(void);
 /*
  * Parses raft_pg.members into *members, and sets the name, node id and group id in *row that the
  * member "name" would have in a new group of these members.  NULL stands for raft_pg.node.  Raises
- * an ERROR if the setting is invalid or lacks that member.
+ * an ERROR if the setting is invalid or does not list that member.
  */
 extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members);
 
@@ -84,22 +84,22 @@ extern char *raft_listed_conninfo_for(const char *uri);
 extern bool raft_follows_main_database(void);
 
 /*
- * Returns why this database, which has no node, must neither found nor join a group unasked, as a
- * phrase to follow "the database has".  Returns NULL if it may.
+ * Returns why this database, which has no node, must not bootstrap or join a group by itself, as a phrase to
+ * follow "the database has".  Returns NULL if it may.
  */
 extern char *raft_find_data(void);
 
-/* Keeps the starter from giving a new node to this database, which has just left its group. */
+/* Records that this database has just left its group, so that the starter worker does not give it a new node. */
 extern void raft_note_left(void);
 
 /* Creates an empty database on this server. */
 extern void raft_create_database(const char *name);
 
-/* Creates the extension in the current database, for the starter. */
+/* Creates the extension in the current database, for the starter worker. */
 extern void raft_create_extension(void);
 
 /*
- * Raises an ERROR if this server has no room for its groups and n more.  The lock makes concurrent
+ * Raises an ERROR if this server has no room for its groups and n more.  Takes a lock, so that concurrent
  * statements count each other's databases.
  */
 extern void raft_check_group_limit(int n);
@@ -113,14 +113,14 @@ extern void raft_adopt_other_databases(void);
 /*
  * Creates the members' role, as this node's connection string names it, with the password that this
  * server would send.  If the role exists with another password, corrects that, unless another
- * database's group governs the roles.  Returns true if it has changed something.  The change is not
- * replicated, so do not call this once the database is in a group with others.
+ * database's group replicates the roles.  Returns true if it has changed something.  The change is not replicated,
+ * so do not call this once the database is in a group with others.
  */
 extern bool raft_prepare_role(const char *conninfo);
 
 /*
- * If the current database has another encoding or locale than that of a member, and is empty, gives
- * it these.  Returns true if they differed; the process must then commit and exit.
+ * If the current database is empty, and its encoding or locale differs from that of the given member, changes them
+ * to the member's.  Returns true if they differed; the process must then commit and exit.
  */
 extern bool raft_take_locale(const char *member, const char *conninfo);
 
@@ -199,7 +199,7 @@ extern void raft_alter_node(RaftGroup *group, const char *name, const char *conn
 
 /*
  * On the leader, gives each member the address that raft_pg.members has for it, if it answers there and
- * no longer at its own.  Does nothing on other nodes.
+ * no longer at the address in the configuration.  Does nothing on other nodes.
  */
 extern void raft_store_listed_addresses(void);
 
@@ -213,15 +213,15 @@ typedef struct RaftTransferResult
 {
 	const char *forwarded;		/* if another node led: its result row, as text; else NULL */
 	const char *leader;			/* if this node led: the name of the new leader */
-	RaftTerm	term;			/* and its term */
+	RaftTerm	term;			/* the new leader's term */
 } RaftTransferResult;
 
 /*
- * Hands the leadership over to the member with this name, or to the best successor if the name is
- * NULL, or raises an ERROR.  Other groups that the leader's server leads are handed over to the
- * same server, if possible.  A timeout of 0 means none, and -1 waits as long as a successor is
- * catching up.  "proof" and "requester" are NULL for a user's call.  If another member has forwarded
- * the call, they are a raft_membership_proof() and the name of the role that has made it there.
+ * Transfers the leadership to the member with this name, or to the best successor if the name is NULL, or raises
+ * an ERROR.  Other groups that the leader's server leads are transferred to the same server, if possible.  A
+ * timeout of 0 means none, and -1 waits as long as a successor is catching up.  "proof" and "requester" are NULL
+ * for a user's call.  If another member has forwarded the call, they are a raft_membership_proof() and the name of
+ * the role that has made it there.
  */
 extern RaftTransferResult raft_transfer_leadership(const char *name, long timeout_ms,
 												   const char *proof, const char *requester);
@@ -273,8 +273,8 @@ extern void raft_confirm_identity(void);
 /* --- upkeep.c --- */
 
 /*
- * Replaces this node's data by a snapshot from the member named "source" (NULL = any), and waits
- * for that.  Returns the log index of the snapshot.
+ * Replaces this node's data by a Raft snapshot from the member named "source" (NULL = any), and waits for that.
+ * Returns the log index of the snapshot.
  */
 extern RaftIndex raft_repair_node(const char *source);
 

@@ -4,7 +4,7 @@
  *	  Both sides of raft.node_status(), by which a database says whether it belongs to a group.
  *
  * Before a server begins a group from its settings, it asks all of raft_pg.members, so that it does
- * not begin a second one.  The starter (provisioning/starter.c) does that on an empty server, and
+ * not begin a second one.  The starter worker (provisioning/starter.c) does that on an empty server, and
  * raft_start() on one that has data.
  *
  *-------------------------------------------------------------------------
@@ -21,8 +21,9 @@
 #include "worker/initial_members.h"
 
 /*
- * Like raft_members_now(), but never returns the configuration from before the group was formed to
- * a node that has joined later.  Its log may begin there, and the starter would take it for an initial member.
+ * Like raft_members_now(), but on a node that has joined later, never returns the configuration from before the
+ * group was formed.  That node's log may begin with that configuration, and another server's starter worker would
+ * then take the node for an initial member.
  */
 static int
 known_members(const RaftNodeRow *row, RaftGroupMember **members)
@@ -110,8 +111,8 @@ raft_bootstrap_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
 }
 
 /*
- * Returns true if a member's answer shows that it belongs to a group.  One that is forming the listed
- * group does not count: it cannot finish that without us, and will join instead.
+ * Returns true if a member's answer shows that it belongs to a group.  We ignore a member that is still forming
+ * the group of raft_pg.members: it cannot finish that without us, and will join our group instead.
  */
 static bool
 is_in_group(const RaftAnswer *answer, const RaftNodeRow *wanted)

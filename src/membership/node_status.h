@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * node_status.h
- *	  Tells and asks whether a listed database belongs to a group.
+ *	  Lets the servers of raft_pg.members ask each other whether they belong to a group.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,9 +22,9 @@ enum
 };
 
 /*
- * Returns true if this node knows that the first members have formed its group.  That is so if the
- * node has joined the group and was given an id for its log, if the configuration records the ids
- * of the members' logs, or if raft_initial_member_describe() returns "formed".
+ * Returns true if this node knows that the initial members have formed its group.  That is so if the node has
+ * joined the group and was given an id for its log, if the configuration records the ids of the members' logs, or
+ * if raft_initial_member_describe() returns "formed".
  */
 extern bool raft_node_is_formed(const RaftNodeRow *row);
 
@@ -56,9 +56,8 @@ extern void raft_ask_node_status(const char *node, const RaftGivenMembers *membe
 extern bool raft_has_answered(const RaftAnswer *answer, int column, const char *value);
 
 /*
- * Returns why a member's answer to raft.node_status() keeps us from founding the group, as a phrase
- * to follow the member's name, or NULL if it does not.  "wanted" is the identity that this node
- * would get.
+ * Returns why a member's answer to raft.node_status() forbids us to bootstrap the group, as a phrase to follow the
+ * member's name, or NULL if it does not.  "wanted" is the identity that this node would get.
  */
 extern const char *raft_bootstrap_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted);
 

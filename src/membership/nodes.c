@@ -18,8 +18,8 @@
 #include "utils/lsyscache.h"
 
 /*
- * The query that asks a database which node of which group it is.  A node that has failed counts as
- * stopped, because a clone of a member knows that member's name and group too.
+ * The query that asks a database which node of which group it is.  We treat a node that has failed as stopped,
+ * because a clone of a member knows that member's name and group too.
  */
 #define IDENTITY_OF_OTHER \
 	"SELECT node, CASE WHEN state <> 'failed' THEN group_id END FROM " RAFT_SCHEMA ".report()"
@@ -90,8 +90,9 @@ raft_remove_node(RaftGroup *group, const char *name, RaftTime deadline)
 }
 
 /*
- * Returns the connection string "given", completed from that of the member with this name: by each
- * option for access that it does not set, such as sslmode, and by the location if it has none at all.
+ * Returns the connection string "given", completed from the current one of the member with this name.  We add each
+ * option that is not part of the location, such as sslmode, unless "given" sets it.  We add the location only if
+ * "given" has none at all.
  */
 static char *
 complete_conninfo(RaftGroup *group, const char *name, const char *given)
@@ -153,9 +154,11 @@ leads_to_member(RaftGroup *group, const RaftGroupMember *member, const char *con
 }
 
 /*
- * The streams have found such a member already (raft_node_locate_members()), but all other connections
- * use the configuration.  An address that works is kept, so neither a mistake in the list nor an
- * outdated one undoes raft_alter_node().
+ * On the leader, stores in the configuration the address that raft_pg.members has for a member that has moved.
+ *
+ * Our streams have found such a member already (raft_node_locate_members()), but all other connections use the
+ * configuration.  We keep an address that still works, so neither a mistake in the setting nor an outdated value
+ * undoes raft_alter_node().
  */
 void
 raft_store_listed_addresses(void)

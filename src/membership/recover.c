@@ -56,7 +56,7 @@ typedef struct Survivor
 	char	   *conninfo;		/* this node's connection string in the new group; if "", the first
 								 * node that joins supplies one */
 	const char *lost;			/* the members that are not running, for messages */
-	bool		is_alone;		/* it needs no new group, since it continues alone already */
+	bool		is_alone;		/* true if the node is already alone in its group, and needs no new one */
 } Survivor;
 
 /*
@@ -84,8 +84,8 @@ read_log_state(Survivor *self)
 
 	(void) raft_applied_index_read(&applied, NULL);
 	raft_log_summarize(&self->log);
-	self->applied = Max(applied.index, 1);	/* entry 1 has no effects, so it counts as applied */
-	self->last = Max(self->log.last, self->applied);	/* a snapshot may be ahead of the log */
+	self->applied = Max(applied.index, 1);	/* entry 1 has no effects, so we can treat it as applied */
+	self->last = Max(self->log.last, self->applied);	/* a Raft snapshot may be ahead of the log */
 	if (!raft_configuration_read(&self->config))
 	{
 		self->config.data = (const uint8 *) VARDATA(self->row.bootstrap);
@@ -293,7 +293,7 @@ errdetail_plan(const Survivor *self, List *others)
  * between the chunks of a large transaction.  After such a snapshot the log starts before the
  * transaction's first chunk, and may still end before the applied index.  Normally the leader sends
  * the entries in between, but after raft_recover() no other node can.  With the new index, a log
- * that is too short starts anew after the applied entries.
+ * that is too short starts again after the applied entries.
  */
 static void
 close_gap(void)
@@ -343,7 +343,7 @@ store_new_group(Survivor *self)
 	row->kept_index = self->log.is_at_target ? self->applied : 0;
 	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
 
-	/* The new group needs data, and its log must not end before what these contain. */
+	/* The new group needs a node with data, and its log must not end before the last entry that is applied. */
 	raft_assert(!row->is_witness && (row->kept_index == 0 || row->kept_index >= self->applied));
 	raft_node_row_leave_group(row, raft_members_jsonb(&members));
 	if (self->log.is_clone)
@@ -352,8 +352,8 @@ store_new_group(Survivor *self)
 
 /*
  * Returns true if the node is the only member of its group, or will be once its worker has carried
- * out an earlier raft_recover().  That decision must stand: as soon as the worker has accepted a
- * clone, the log no longer shows that its recovery had a target.
+ * out an earlier raft_recover().  We must not make that decision a second time: as soon as the worker has accepted
+ * a clone, the log no longer shows that its recovery had a target.
  */
 static bool
 continues_alone(const Survivor *self)
@@ -415,7 +415,7 @@ recover(Survivor *self)
 	raft_group_start_at_commit();
 }
 
-/* Returns true if this database has a node with a log.  One that is being created may lack these. */
+/* Returns true if this database has a node with a log. A database that is being created may have neither. */
 static bool
 has_log(void)
 {
@@ -434,8 +434,9 @@ has_own_log(void)
 }
 
 /*
- * A database that was about to be dropped is recovered too: the reconciler cancels that drop.  One
- * that is alone without a log is about to begin its group.
+ * Does the current database's part of raft_recover().  We also recover a database that was about to be dropped;
+ * the reconciler worker then cancels that drop.  A database that is alone and has no log needs nothing, since it
+ * is about to begin its group.
  */
 void
 raft_recover_database(RaftCall *call)
@@ -455,7 +456,10 @@ raft_recover_database(RaftCall *call)
 				 errhint("Dump it on a server that has them.  Here, drop it WITH (FORCE) after the recovery.")));
 }
 
-/* The main database commits last, since emptied servers join as soon as it has a leader. */
+/*
+ * Does the work of raft_recover().  If the call covers the whole server, the main database commits last, because
+ * servers that have been emptied join as soon as its group has a leader.
+ */
 bool
 raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
 {
@@ -523,7 +527,10 @@ confirm(const RaftLogSummary *log, bool acts)
 	raft_upgrade_confirm(log->is_upgraded);
 }
 
-/* A node that was stopped for a drop must never run again, since its name may have been reused. */
+/*
+ * Does the current database's part of raft_confirm_identity().  A node that was stopped in order to drop its
+ * database must never run again, since the database's name may have been reused.
+ */
 void
 raft_confirm_database(RaftCall *call)
 {
@@ -538,7 +545,9 @@ raft_confirm_database(RaftCall *call)
 	call->must_start = log.is_clone || !raft_database_label_is_current(MyDatabaseId);
 }
 
-/* Confirms all clones of this server, and starts them together at commit. */
+/*
+ * Confirms the identity of all nodes on this server that are physical copies, and starts them together at commit.
+ */
 static void
 confirm_all_databases(void)
 {

@@ -110,7 +110,10 @@ raft_ask_self_about(RaftAnswer *answer, EphemeralNamedRelation relation)
 	SPI_finish();
 }
 
-/* The array has room for a power of two of rows, so it is full whenever n_rows is one. */
+/*
+ * Appends a row of nulls to an answer, and returns it.  We double the array as needed, so it is full whenever
+ * n_rows is a power of two.
+ */
 const char **
 raft_answer_add_row(RaftAnswer *answer, int n_columns)
 {
@@ -149,8 +152,8 @@ ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int
 	raft_ask_members(answer, 1, self_name, timeout_ms);
 
 	/*
-	 * If the members' role lacks a privilege, our caller has it, and only needs to go to the
-	 * leader.
+	 * If the role with which members connect does not have a privilege, tell the user to call the function on the
+	 * leader: our caller has that privilege.
 	 */
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
 		raft_require_leader(raft_group_require(), raft_deadline_in(raft_connect_timeout_ms));

@@ -3,9 +3,9 @@
  * transfer.c
  *	  raft_transfer_leadership(): makes another node the leader.
  *
- * The leader's node worker hands over as soon as the successor is up to date and the open
- * transactions of clients have ended; waiting for those is called draining.  The code here asks
- * the node worker for the transfer, and waits for the outcome.
+ * The leader's node worker transfers the leadership as soon as the successor is up to date and the open
+ * transactions of clients have ended; waiting for those is called draining.  The code here asks the node worker
+ * for the transfer, and waits for the outcome.
  *
  *-------------------------------------------------------------------------
  */
@@ -93,7 +93,9 @@ find_successor(RaftGroup *group, const char *name)
  */
 #define WHILE_CATCHING_UP	PG_UINT64_MAX
 
-/* Returns true if the successor answers, and is ready or only needs time for that, in all groups. */
+/*
+ * Returns true if the successor answers and, in all groups, is ready to lead or only needs more time to catch up.
+ */
 static bool
 is_catching_up(RaftGroup *group, RaftNodeId successor)
 {
@@ -128,7 +130,10 @@ withdraw(int code, Datum arg)
 	raft_transfer_end(request->group, request->successor);
 }
 
-/* Sleeps while our request is pending and the node runs.  Returns true if the deadline ends that. */
+/*
+ * Sleeps while our request for a transfer is pending and the node runs.  Returns true if the deadline passes
+ * first.
+ */
 static bool
 transfer_times_out(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
@@ -182,8 +187,8 @@ transfer_leadership(RaftGroup *group, RaftNodeId successor, RaftTime deadline, c
 	long		timeout;
 
 	/*
-	 * CREATE INDEX CONCURRENTLY would wait for our snapshot, while the drain waits for that
-	 * statement.  In a transaction block, later statements might use the index with that snapshot.
+	 * CREATE INDEX CONCURRENTLY would wait for our MVCC snapshot, while the drain waits for that statement.  In a
+	 * transaction block, later statements might use the index with that snapshot.
 	 */
 	if (!IsTransactionBlock() && raft_statement_depth() <= 1)
 		raft_let_index_builds_pass();
@@ -218,7 +223,7 @@ transfer_leadership(RaftGroup *group, RaftNodeId successor, RaftTime deadline, c
 				 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
-/* Returns true if the group belongs on this server (0 = ours), but is not known to be led there. */
+/* Returns true if this group should be led on the given server (0 = ours), but is not known to be led there. */
 static bool
 is_left_behind(RaftGroup *group, uint64 server)
 {
@@ -230,8 +235,9 @@ is_left_behind(RaftGroup *group, uint64 server)
 }
 
 /*
- * Waits until the server's other groups are led where "group" is, after its transfer.  That has
- * succeeded, so a group that does not follow within an election timeout only gets a WARNING.
+ * After the leadership of "group" was transferred, waits until this server's other groups have their leaders on
+ * the same server.  The transfer itself has succeeded, so we only give a WARNING for a group that does not follow
+ * within an election timeout.
  */
 static void
 await_others(RaftGroup *group)
@@ -327,7 +333,7 @@ raft_give_up_leadership(RaftGroup *group, const char *function)
 
 /*
  * Transfers the leadership, or has the leader do so.  The role with which members connect to each
- * other may lack the privilege for raft_transfer_leadership().  So a follower forwards the call as
+ * other may not have the privilege for raft_transfer_leadership().  So a follower forwards the call as
  * raft.transfer_for_member(), with a proof that it is a member.
  */
 RaftTransferResult
@@ -342,8 +348,8 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof, c
 	raft_check_may_propose("raft_transfer_leadership()");
 
 	/*
-	 * Before a leader hands over, it waits for open transactions to end.  It must not wait for
-	 * this transaction, even if this node becomes the leader only during the call.
+	 * Before a leader transfers the leadership, it waits for open transactions to end.  It must not wait for this
+	 * transaction, even if this node becomes the leader only during the call.
 	 */
 	raft_drain_leave();
 	group = raft_group_require();

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * upkeep.c
- *	  raft_repair(), which replaces this node's data by a snapshot, and raft.compact(), which
- *	  drops the log entries that no member needs.
+ *	  raft_repair(), which replaces this node's data by a Raft snapshot, and raft.compact(), which drops the log
+ *	  entries that no member needs.
  *
  * The snapshot worker and the node worker do these things.  The session only asks them to, and
  * waits.
@@ -23,7 +23,7 @@
 
 /* --- raft_repair() --- */
 
-/* Identifies a requested snapshot for the cleanup callback cancel_repair(). */
+/* Identifies a requested Raft snapshot for the cleanup callback cancel_repair(). */
 typedef struct Repair
 {
 	RaftGroup  *group;
@@ -31,8 +31,8 @@ typedef struct Repair
 } Repair;
 
 /*
- * Cancels the requested snapshot when an error or exit ends the session's wait.  This is a
- * callback for PG_ENSURE_ERROR_CLEANUP().
+ * Cancels the requested Raft snapshot when an error or exit ends the session's wait.  This is a callback for
+ * PG_ENSURE_ERROR_CLEANUP().
  */
 static void
 cancel_repair(int code, Datum arg)
@@ -73,7 +73,7 @@ release_locks_of_planner(void)
  * until that is done, and returns the snapshot's log index.  If the node has already begun a
  * snapshot by itself, we wait for its end and then make our request again.
  *
- * A leader hands over first, because the group could commit nothing during its repair.
+ * A leader transfers the leadership first, because the group could commit nothing during its repair.
  */
 RaftIndex
 raft_repair_node(const char *source)

@@ -5,7 +5,7 @@ CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFA
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_start(text, json, text)
-    IS 'starts the node of this database at commit; if there is none, founds a Raft group';
+    IS 'starts the node of this database at commit; if there is none, bootstraps a Raft group';
 
 CREATE FUNCTION @extschema@.raft_join(node text, join_to text, conninfo text DEFAULT NULL,
                                       kind text DEFAULT 'voter', overwrite boolean DEFAULT false,

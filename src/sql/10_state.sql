@@ -112,7 +112,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_by
     IS 'member that keeps the oldest entries from being dropped, as far as this node knows; null '
        'unless the log has more than 32 MB, or half of raft_pg.max_log_size';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_from
-    IS 'first entry that this member lacks or, if it is this node, has not applied durably; null '
+    IS 'first entry that this member does not have or, if it is this node, has not applied durably; null '
        'if it has confirmed nothing to this leader';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_since
     IS 'time since which it has confirmed nothing';
@@ -192,7 +192,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.kind IS 'voter, learner o
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link
     IS 'outgoing stream: waiting, resolving, connecting, calling, streaming or silent';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress
-    IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node lacks '
+    IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node does not have '
        'entries that are no longer in the log; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.match_index
     IS 'on the leader, newest entry known to be durable on the peer; null until the peer has '

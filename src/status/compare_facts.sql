@@ -54,14 +54,14 @@ findings(database, node, problem, object, detail) AS (
                          WITH ORDINALITY r(own, other, place)
                          WHERE own IS DISTINCT FROM other ORDER BY place LIMIT 1) r
     UNION ALL
-    SELECT '', n.node, u.kind, u.name, format('It lacks this tablespace of node "%s".', u.node)
+    SELECT '', n.node, u.kind, u.name, format('It does not have this tablespace of node "%s".', u.node)
         FROM usual u, pairs n
         WHERE u.kind = 'tablespace' AND NOT u.is_witness AND NOT EXISTS (
             SELECT FROM relevant f WHERE (f.node, f.kind, f.name) = (n.node, u.kind, u.name))
     UNION ALL
     -- Any member can become the leader, and then accepts what needs one of its locales.
     SELECT '', f.node, 'missing locale', min(l.name COLLATE "C"),
-           format('It lacks %s of the locales that other members have.', count(DISTINCT l.name))
+           format('It is missing %s of the locales that other members have.', count(DISTINCT l.name))
         FROM relevant f, LATERAL (SELECT unnest(value::text[]) FROM relevant WHERE kind = 'locales'
                                   EXCEPT SELECT unnest(f.value::text[])) l(name)
         WHERE f.kind = 'locales' GROUP BY f.node
@@ -110,8 +110,8 @@ findings(database, node, problem, object, detail) AS (
             ('missing preload', false, 'Its configuration files would start it without raft_pg.'),
             ('failing archiver', false, 'It has not archived WAL file %s.'),
             ('pending restart', false, 'Its new value takes effect at the next start.'),
-            ('unapplied setting', false, 'It lacks the value of raft_alter_system(): %s.'),
-            ('failover slot', false, 'This slot asks for failover, but stays on its node.'),
+            ('unapplied setting', false, 'It does not have the value of raft_alter_system(): %s.'),
+            ('unsynchronized slot', false, 'This slot asks for failover, but stays on its node.'),
             ('unserved slot', false, '%s'),
             ('prepared transaction', true, '%s'),
             ('lost slot', true, '%s'),

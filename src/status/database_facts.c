@@ -52,7 +52,7 @@
 	"SELECT 'logical slot', slot_name::text, '' FROM pg_replication_slots" \
 	" WHERE NOT temporary AND database = current_database()" \
 	"     AND plugin <> 'raft_pg' AND slot_name NOT IN (SELECT name FROM raft.failover_slots)" \
-	" UNION ALL SELECT 'failover slot', slot_name, '' FROM pg_replication_slots s" \
+	" UNION ALL SELECT 'unsynchronized slot', slot_name, '' FROM pg_replication_slots s" \
 	" WHERE database = current_database() AND to_jsonb(s) @> '{\"failover\": true}'"
 
 #define SUBSCRIPTION_FACTS \

@@ -126,7 +126,7 @@ check_lag(List *findings, const RaftClusterDatabase *database, const RaftCluster
 		Max(raft_max_replay_lag_ms / 1000.0, 1))
 		return findings;
 	return raft_add_finding(findings, "lag", database->name, name, NULL,
-							psprintf("It lacks %s entries, and has not applied %s.",
+							psprintf("It is missing %s entries, and has not applied %s.",
 									 column[REPORT_FLUSH_ENTRIES] != NULL ? column[REPORT_FLUSH_ENTRIES] : "0",
 									 column[REPORT_REPLAY_ENTRIES] != NULL ? column[REPORT_REPLAY_ENTRIES] : "0"));
 }

@@ -167,7 +167,7 @@ describe_stopped(RaftNodeState *node, Oid database)
 	else if (!has_node && (node->reason = raft_starter_reason(database)) == NULL &&
 			 name != NULL && raft_database_is_listed(name))
 		node->reason = raft_node_name[0] != '\0' && raft_members_list[0] != '\0' ?
-			"waiting to found or join its group" : "\"raft_pg.node\" and \"raft_pg.members\" are not both set";
+			"waiting to bootstrap or join its group" : "\"raft_pg.node\" and \"raft_pg.members\" are not both set";
 }
 
 RaftNodeState *

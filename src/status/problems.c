@@ -61,7 +61,7 @@ static const RaftProblem problems[] = {
 		"Wait for the election. If it does not end, follow the other findings."
 	},
 	{
-		"unreachable", "error", "tasks/operations.md#replace-a-node",
+		"unreachable", "error", "tasks/operations.md#replace-a-server",
 		"If its data is lost, or the group was recovered without it, start an empty server in its place. If it has moved, correct raft_pg.members. Otherwise start its server, or repair the connection."
 	},
 	{
@@ -117,11 +117,11 @@ static const RaftProblem problems[] = {
 		"Wait while the lag shrinks. If the detail names a lock, end the transaction that holds it. Otherwise look at that server's disk and network."
 	},
 	{
-		"unserved slot", "error", "tasks/logical-decoding.md#when-a-node-cannot-serve-a-slot",
+		"unserved slot", "error", "tasks/logical-decoding.md#when-a-server-cannot-serve-a-slot",
 		"Let the slot's consumer catch up, and remove any cause that the detail names."
 	},
 	{
-		"too few voters", "warning", "tasks/operations.md#add-a-node",
+		"too few voters", "warning", "tasks/operations.md#add-a-server",
 		"Add empty servers until three vote. One of them can be a witness."
 	},
 	{
@@ -213,7 +213,7 @@ static const RaftProblem problems[] = {
 		"Connect its consumer to one server, and drop the slot on the others."
 	},
 	{
-		"failover slot", "warning", "tasks/logical-decoding.md#slots-of-other-roles",
+		"unsynchronized slot", "warning", "tasks/logical-decoding.md#slots-of-other-roles",
 		"Connect its consumer to this server only, with failover = false."
 	},
 	{

@@ -88,7 +88,7 @@ SELECT 'incomplete database', name, problem FROM raft.databases, LATERAL (SELECT
         WHEN state = 'dropped' THEN
             CASE WHEN id IN (SELECT raft.database_id(datname) FROM pg_database) THEN 'This node has yet to drop it.' END
         WHEN raft.database_id(name::name) <> id AND state = 'ready'
-            THEN 'This node lacks it, or has another database of that name.'
+            THEN 'This node does not have it, or has another database of that name.'
         WHEN EXISTS (SELECT FROM pg_database d JOIN pg_shseclabel ON objoid = d.oid
                      WHERE datname = name AND provider = 'raft_pg' AND label ^@ 'adopt ')
             THEN 'It is not adopted yet, so only this node has its data.'

@@ -95,8 +95,8 @@ extern void raft_detach_setting(const char *name, int *configured);
 
 /*
  * Makes PostgreSQL forget the role memberships that it has cached during authentication.  The
- * session had no database then, so the cached list lacks pg_database_owner; if it were kept, the
- * database's owner would lack its privileges on schema public.
+ * session had no database then, so the cached list does not have pg_database_owner; if it were kept, the
+ * database's owner would not have its privileges on schema public.
  */
 extern void raft_forget_role_memberships(void);
 

@@ -282,7 +282,7 @@ raft_set_trigger_condition(EState *estate, ResultRelInfo *target,
  * A minor upgrade of PostgreSQL does not rebuild extensions, so the headers do not tell whether
  * the running server has column versions, by which recent minor releases detect composite values
  * of an altered type.  We therefore declare the functions for those versions as weak symbols, which
- * are null pointers in a server that lacks them.
+ * are null pointers in a server that does not have them.
  */
 extern XLogRecPtr TupleDescGetAttrVersion(TupleDesc tupdesc,
 										  AttrNumber attnum) __attribute__((weak));

@@ -93,7 +93,7 @@ before_failover()
     await_consumer
 }
 
-# A repaired node lacks the earlier changes, so the leader must live until these are confirmed.
+# A repaired node does not have the earlier changes, so the leader must live until these are confirmed.
 after_repair()
 {
     await_writes

@@ -27,7 +27,7 @@ avoids_lagging_follower()
     release_follower
 }
 
-# A leader that hands over keeps running, and leaves this session open, so the proxy must end it.
+# A leader that transfers the leadership keeps running, and leaves this session open, so the proxy must end it.
 before_failover()
 {
     avoids_lagging_follower

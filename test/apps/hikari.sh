@@ -144,7 +144,7 @@ outcomes()
     awk "/^order .* ($1)/ { print \$2 }" service.out | sort
 }
 
-# Prints the orders that lack their item, or that disagree with what the service was told.
+# Prints the orders that do not have their item, or that disagree with what the service was told.
 faults()
 {
     owner_sql 'SELECT id FROM orders' | sort >stored

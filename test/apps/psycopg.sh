@@ -54,7 +54,7 @@ END
     start_process first
 }
 
-# Eight threads run transactions through a pool while the leader hands over.  The pool learns of a
+# Eight threads run transactions through a pool while the leader transfers the leadership.  The pool learns of a
 # closed connection when it uses it, so a BEGIN may fail, but nothing after it.
 switch_over_under_load()
 {
@@ -116,7 +116,7 @@ check_service()
         "$(owner_sql "SELECT count(DISTINCT process) FROM tick WHERE id > $last + 20")"
 }
 
-# A leader that hands over keeps running, so it has to close the connections itself.
+# A leader that transfers the leadership keeps running, so it has to close the connections itself.
 before_failover()
 {
     local former=$leader

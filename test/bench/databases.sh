@@ -75,7 +75,7 @@ fail_databases()
     done
     # shellcheck disable=SC2086
     wait $probes || true
-    mend "$1" "$leader"
+    fix "$1" "$leader"
 }
 
 # Prints the CPU time in ns, the proportional memory in kB and the processes of all three servers.

@@ -95,7 +95,7 @@ strike()
     esac
 }
 
-mend()
+fix()
 {
     case $1 in
         kill | readers)
@@ -149,7 +149,7 @@ one_failover()
     for node in a b c; do
         [ $node = "$leader" ] || end_probe $node
     done
-    mend "$fault" "$leader"
+    fix "$fault" "$leader"
 }
 
 prepare_probes()

@@ -156,7 +156,7 @@ resume_once()
     wait_for 'row at the consumer' sh -c "grep -q 'after the failover' '$work/changes' && echo t"
     now=$(microseconds)
     echo $(((now - begin) / 1000)) $(((now - killed) / 1000))
-    mend kill "$writer"
+    fix kill "$writer"
 }
 
 slot_resume()

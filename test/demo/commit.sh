@@ -39,7 +39,7 @@ for statement in "${transaction[@]}"; do
 done
 for node in a b c; do
     sql $node 'SELECT raft_barrier()' >/dev/null
-    [ "$(sql $node 'SELECT number FROM bank.payment')" = 1 ] || fails "$node lacks the payment"
+    [ "$(sql $node 'SELECT number FROM bank.payment')" = 1 ] || fails "$node does not have the payment"
 done
 holds 'a, b and c have the table and the row'
 

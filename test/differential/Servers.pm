@@ -272,7 +272,7 @@ sub with_elections
 	return $self->await_leader($cluster->leader);
 }
 
-# Begins anew, with empty servers.
+# Begins again, with empty servers.
 sub rebuild
 {
 	my ($self) = @_;

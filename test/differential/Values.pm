@@ -241,7 +241,7 @@ sub edges
 	return map { "${_}::$type->{name}" } $of_kind{ $type->{kind} }->($type);
 }
 
-# One edge value, or NULL.  The innermost values are chosen anew, so expressions stay short.
+# One edge value, or NULL.  The innermost values are chosen again, so expressions stay short.
 sub value
 {
 	my ($type) = @_;

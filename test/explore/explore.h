@@ -189,7 +189,7 @@ typedef struct NodeInfo
 	uint8_t		owes;			/* bit i: holds a reply with a round of node i */
 	uint8_t		floor;
 	bool		may_configure;	/* leader */
-	uint8_t		successor;		/* leader: node to which it hands over; 0 = none */
+	uint8_t		successor;		/* leader: node to which it transfers the leadership; 0 = none */
 	uint8_t		match[N_NODES + 1]; /* leader */
 } NodeInfo;
 

@@ -72,7 +72,7 @@ new_leader(History *history, const NodeInfo *node, RaftNodeId id)
 	for (unsigned i = 1; i <= n; i++)
 		if (committed_in(history, i) < node->term &&
 			log_at(node->log, i) != log_at(history->committed, i))
-			return "leader completeness: a new leader lacks a committed entry";
+			return "leader completeness: a new leader does not have a committed entry";
 	return NULL;
 }
 

@@ -34,7 +34,7 @@ static const char *const names[] = {
 	[18] = "while a leader has a lease, no newer one is elected",
 	[19] = "messages and bytes are bounded",
 	[20] = "the same seed gives the same trace",
-	[21] = "a witness keeps what a member with data may lack",
+	[21] = "a witness keeps what a member with data may not have",
 };
 
 const char *
@@ -235,7 +235,7 @@ check_successor(Sim *sim, const Node *node, RaftNodeId successor)
 		last >= node->log.first && last >= next->disk.log.first &&
 		!snapshots_is_ahead(&next->disk, last) &&
 		!identity_has_or_had(next, last, simlog_at(&node->log, last)))
-		sim_fail(sim, 7, "leader %u hands over to node %u, which lacks entry %llu", node->id,
+		sim_fail(sim, 7, "leader %u transfers the leadership to node %u, which does not have entry %llu", node->id,
 				 successor, ULL(last));
 }
 

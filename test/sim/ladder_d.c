@@ -24,7 +24,7 @@ typedef enum Fault
 	CRASH
 } Fault;
 
-/* Drops entries after every INTERVAL of them, even if a member lacks them. */
+/* Drops entries after every INTERVAL of them, even if a member does not have them. */
 static void
 begin(Sim *sim, bool unreliable)
 {
@@ -69,7 +69,7 @@ check_log_sizes(Sim *sim)
 }
 
 /*
- * A server is absent until the entries that it lacks are dropped.  Every third time it is the
+ * A server is absent until the entries that it does not have are dropped.  Every third time it is the
  * leader.
  */
 static void

@@ -75,7 +75,7 @@ lesson_lost_entries_are_noticed(Sim *sim)
 	event.u.propose.n_entries = 1;
 	solo_step(&solo, event);
 	sim_check(sim, !solo.status.peers[0].lost && solo.status.peers[0].match == 0,
-			  "it does not begin anew");
+			  "it does not begin again");
 	reject(&solo, 2, 1);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
 			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 1,

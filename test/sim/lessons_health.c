@@ -180,7 +180,7 @@ health_elects_by_indexes(Sim *sim)
 	cluster_one(sim, cluster_number(1), 3, true);
 	cluster_sleep(sim, T);
 	cluster_crash(sim, leader);
-	sim_check(sim, cluster_one_leader(sim) == other || both, "the node that lacks an index leads");
+	sim_check(sim, cluster_one_leader(sim) == other || both, "the node that does not have an index leads");
 	cluster_one(sim, cluster_number(2), 2, true);
 }
 

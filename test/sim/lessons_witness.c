@@ -75,7 +75,7 @@ witness_survives_any_loss(Sim *sim)
 	}
 }
 
-/* While it was absent, entries that it lacks were dropped.  It continues without a snapshot. */
+/* While it was absent, entries that it does not have were dropped.  It continues without a snapshot. */
 static void
 witness_restarts_log(Sim *sim)
 {

@@ -283,7 +283,7 @@ spare_needed_by(const RaftConfig *config, uint32_t *well)
 }
 
 /*
- * If entries are dropped although a member lacks them, a single member with data may be the only
+ * If entries are dropped although a member does not have them, a single member with data may be the only
  * one that has them, in its state.  No witness can replace it.
  */
 static void
@@ -669,7 +669,7 @@ has_successor(Sim *sim, RaftNodeId leader)
 }
 
 /*
- * A leader whose applier is stuck, or does nothing, must hand over to a healthy server, without
+ * A leader whose applier is stuck, or does nothing, must transfer the leadership to a healthy server, without
  * the help of a snapshot.  Afterwards a snapshot must take a stuck one past its entry.
  */
 static void

@@ -81,7 +81,7 @@ static const Mutant mutants[] = {
 	ORDER(XID_UNLOGGED, 30000, "a transaction that has written no WAL proposes its entry"),
 	ORDER(XID_NOT_RESTORED, 1000, "an entry that returns after a truncation has no xid"),
 	ORDER(XID_RECORDED, 1000, "an xid counts before MVCC snapshots contain it"),
-	ORDER(NOOP_UNSTORED, 1000, "sessions commit after an entry that raft.applied lacks"),
+	ORDER(NOOP_UNSTORED, 1000, "sessions commit after an entry that raft.applied does not have"),
 	ORDER(DROPS_COMMITTED, 1000, "drops entries whose xids are still needed"),
 	ORDER(DROPS_VISIBLE, 1000, "drops entries whose commits a crash takes back"),
 	ORDER(SEQUENCE_UNSENT, 1000, "a new leader gives out ids for a second time"),

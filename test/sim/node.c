@@ -205,7 +205,7 @@ node_unstick_applier(Sim *sim, Node *node)
 		start_apply(sim, node);
 }
 
-/* Drops entries that are durably applied here, even if other members lack them. */
+/* Drops entries that are durably applied here, even if other members do not have them. */
 void
 node_compact(Sim *sim, Node *node, RaftIndex upto)
 {
@@ -457,7 +457,7 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 		case RAFT_ACTION_TRANSFER:
 			if (action->u.transfer.to != 0)
 			{
-				sim_trace(sim, "n%u  hands leadership over to n%u", node->id,
+				sim_trace(sim, "n%u  transfers the leadership to n%u", node->id,
 						  action->u.transfer.to);
 				sim_check(sim, !sim->nodes[action->u.transfer.to].witness, "a witness is to lead");
 			}

@@ -199,7 +199,7 @@ verb_power_cut(Sim *sim, const uint64_t *args)
 		node_start(sim, &sim->nodes[i]);
 }
 
-/* Asks the leaders to hand over to a server, healthy or not, or to the best one; or to resign. */
+/* Asks the leaders to transfer the leadership to a server, healthy or not, or to the best one; or to resign. */
 static void
 verb_transfer(Sim *sim, const uint64_t *args)
 {

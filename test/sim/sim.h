@@ -686,7 +686,7 @@ typedef struct SimSettings
 	/* always as far as allowed; false = up to a random entry before that */
 	bool		compact_to_tip;
 	RaftIndex	compact_interval;	/* only before multiples of this index; 0 = anywhere */
-	bool		keep_for_all;	/* keeps entries that some member lacks */
+	bool		keep_for_all;	/* keeps entries that some member does not have */
 	RaftTime	snapshot_time;	/* maximum duration of a snapshot of a state machine */
 	uint32_t	snapshot_break_percent;
 	uint32_t	snapshot_twice_percent; /* makes a second snapshot at the same time */

@@ -110,7 +110,7 @@ trace_write(Sim *sim, const Node *node, const RaftWrite *w)
 	char		appends[60] = "";
 
 	if (w->base != 0)
-		snprintf(begins, sizeof(begins), ", begins anew behind %llu", (unsigned long long) w->base);
+		snprintf(begins, sizeof(begins), ", begins again behind %llu", (unsigned long long) w->base);
 	if (w->truncate_from != 0)
 		snprintf(truncates, sizeof(truncates), ", truncates from %llu",
 				 (unsigned long long) w->truncate_from);

@@ -1,5 +1,5 @@
 # All members are needed to form a group: until the configuration records their logs, there is no
-# leader while one of them is down, and a member may be created anew.  After that two of three are
+# leader while one of them is down, and a member may be created again.  After that two of three are
 # enough, and a member that has lost its log is refused, even by one that it has never connected to.
 
 use strict;
@@ -91,7 +91,7 @@ sub one_member_is_created_again
 	$cluster->create_again('b');
 	$cluster->start_groups('b');
 	$cluster->eventually(
-		'an initial member accepts the new log of one that was created anew before the group was formed',
+		'an initial member accepts the new log of one that was created again before the group was formed',
 		sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met });
 	return;
 }

@@ -49,7 +49,7 @@ foreach my $successor ($cluster->others($leader))
 	my $row =
 	  $client->query("SELECT leader, term FROM raft_transfer_leadership('$successor')")->{rows}[0];
 	$client->close;
-	is($row->[0], $successor, "$leader hands over to $successor");
+	is($row->[0], $successor, "$leader transfers the leadership to $successor");
 	is($cluster->state($successor)->{term},
 		$row->[1], 'the successor leads in the term that raft_transfer_leadership() has returned');
 	ok($load->wait_progress($progress), 'clients continue after a transfer to a named node');
@@ -63,7 +63,7 @@ $leader = $next;
 $cluster->node($leader)->stop('fast');
 ok($load->wait_progress($progress), 'the server of the leader is stopped, and clients continue');
 $next = $cluster->wait_leader($cluster->others($leader));
-ok($next, 'a leader hands over when its server stops, without an election timeout');
+ok($next, 'a leader transfers the leadership when its server stops, without an election timeout');
 
 $cluster->node($leader)->start;
 configure($_, 'raft_pg.heartbeat_interval', '80ms')  foreach $cluster->names;

@@ -88,7 +88,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 3 : 1))
 		"$leader, which alone of the data nodes has the last entries, is killed");
 	$cluster->start_again($behind);
 	ok($load->wait_progress($some),
-		'a data node gets the entries that it lacks from the witness, and takes commands');
+		'a data node gets the entries that it does not have from the witness, and takes commands');
 	is(($cluster->state($behind)->{role} // ''),
 		'leader', 'the data node that was behind leads, and not the witness');
 	$cluster->start_again($leader);
@@ -118,7 +118,7 @@ $cluster->eventually(
 ok($cluster->value($leader, "SELECT raft_skip($poison)"),
 	'a command is skipped without asking the witness, which executes nothing');
 
-# --- while entries are dropped that it lacks ---
+# --- while entries are dropped that it does not have ---
 
 my $client = $cluster->client($leader);
 foreach (1 .. ($ENV{RAFT_LONG} ? 80 : 30))

@@ -1,5 +1,5 @@
 # A leader that cannot write, because the disk of a directory that its database needs is full, fails
-# or hangs, hands over to a member that can.  While none can, it remains the leader.
+# or hangs, transfers the leadership to a member that can.  While none can, it remains the leader.
 #
 # Needs a real file system: test/run does not put its servers into memory.
 
@@ -86,7 +86,7 @@ ok( $cluster->wait_for(
 		$first, q{SELECT reason ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
 	'a member notices errors of its WAL directory');
 ok( $cluster->wait_for($third, 'SELECT raft_is_leader()'),
-	'a leader whose disk hangs hands over to the healthy member');
+	'a leader whose disk hangs transfers the leadership to the healthy member');
 like(
 	$cluster->state($second)->{reason},
 	qr/the disk of directory "pg_tblspc.*" does not answer/,

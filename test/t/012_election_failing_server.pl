@@ -1,4 +1,4 @@
-# A leader hands over if its postmaster hangs or cannot fork, or if it assigns no transaction ids.
+# A leader transfers the leadership if its postmaster hangs or cannot fork, or if it assigns no transaction ids.
 
 use strict;
 use warnings;
@@ -49,7 +49,7 @@ my $second = successor($cluster->others($first));
 my $found  = $cluster->value($second // ($cluster->others($first))[0],
 	qq{SELECT problem || ': ' || detail FROM raft_check() WHERE node = '$first'});
 kill 'CONT', postmaster($first);
-ok($second, 'a leader whose postmaster hangs hands over') or BAIL_OUT('no successor');
+ok($second, 'a leader whose postmaster hangs transfers the leadership') or BAIL_OUT('no successor');
 like(
 	$found,
 	qr/^unavailable: .*its server does not answer/,
@@ -69,7 +69,7 @@ my $next = successor($first, $third);
 system_or_bail(@prlimit, "--nproc=$processes:");
 is( last_reason($second),
 	qq{leader "$second" cannot serve clients: the postmaster cannot fork new processes},
-	'a leader that cannot fork hands over');
+	'a leader that cannot fork transfers the leadership');
 
 # --- wraparound ---
 
@@ -82,7 +82,7 @@ my $last = successor($cluster->others($next));
 like(
 	last_reason($next),
 	qr/assigns no transaction IDs/,
-	'a leader that assigns no transaction ids hands over');
+	'a leader that assigns no transaction ids transfers the leadership');
 $cluster->node($next)->wait_for_log(qr/(could not note the progress|FATAL).*wraparound/);
 ok( !$cluster->node($next)->log_contains(qr/FATAL.*wraparound/),
 	'a server that assigns no transaction ids keeps its streams');

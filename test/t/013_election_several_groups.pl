@@ -200,7 +200,7 @@ foreach my $database (@databases)
 
 	is( switch_over($leader, $database, $next),
 		'follower follower',
-		'a switchover hands over all groups before it returns');
+		'a switchover moves all groups before it returns');
 	is($leader = common_leader(),
 		$next, "a switchover in $database brings all groups to the same server");
 }
@@ -380,7 +380,7 @@ ok( $leader = common_leader($cluster->others($preferred)),
 moved("(billing: $together; )?postgres: $together", 'the main group leaves by one transfer');
 
 # Now the node runs, but cannot apply its log.
-$cluster->wait_until('an update of the row that it lacks',
+$cluster->wait_until('an update of the row that it does not have',
 	sub { ask(common_leader(), 'billing', 'UPDATE invoice SET id = 2 RETURNING id') });
 ask($preferred, 'billing', 'SELECT raft_start()');
 stays('the groups do not return to a server that is stuck, despite its priority');

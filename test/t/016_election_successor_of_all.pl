@@ -64,6 +64,6 @@ $inject->set('database_label_creating', 'error');
 $cluster->start_again($unready);
 catch_up($unready, qw(postgres shop));
 catch_up($first,   'wiki');
-is(successor_of($ready), $first, 'a server that lacks a database does not succeed');
+is(successor_of($ready), $first, 'a server that does not have a database does not succeed');
 
 done_testing();

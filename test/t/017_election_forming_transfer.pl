@@ -85,7 +85,7 @@ sub agree_until_logged
 
 agree_until_logged('became leader') or die;
 $client->send_query(q{SELECT raft_transfer_leadership('b')});
-agree_until_logged('hands leadership over') or die;
+agree_until_logged('transfers the leadership to') or die;
 ok(!$node->log_contains('group is formed'), 'a transfer can begin before the group is formed');
 $disk->clear('flushing');
 ok(agree_until_logged('group is formed'), 'a group is formed after a failed leadership transfer');

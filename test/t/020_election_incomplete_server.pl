@@ -1,4 +1,4 @@
-# The leadership does not settle on a server whose reconciler hangs, nor on one that lacks a database.
+# The leadership does not settle on a server whose reconciler hangs, nor on one that does not have a database.
 
 use strict;
 use warnings;
@@ -15,7 +15,7 @@ my ($one)   = $cluster->others($leader);
 $stalls->strike($one, 'postgres', 'raft_pg reconciler', 'stall');
 $cluster->value($leader, "SELECT raft_transfer_leadership('$one')");
 $cluster->eventually(
-	'a leader whose reconciler hangs hands over',
+	'a leader whose reconciler hangs transfers the leadership',
 	sub {
 		grep {
 			$cluster->value(

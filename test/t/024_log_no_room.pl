@@ -100,7 +100,7 @@ foreach my $name ($leader, $other)
 	like(
 		log_of($name),
 		qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/,
-		'the warning about a lack of room gives the reason');
+		'the warning about a shortage of room gives the reason');
 }
 is($cluster->state($leader)->{role},
 	'leader', 'a leader keeps leading although its log has no room for a successor');
@@ -111,7 +111,7 @@ my $term = $cluster->state($leader)->{term};
 my $pid  = $cluster->worker($leader, 'node');
 kill 'TERM', $pid;
 $cluster->eventually(
-	'the worker of the leader is started anew',
+	'the worker of the leader is started again',
 	sub {
 		my $new        = $cluster->worker($leader, 'node');
 		my $iterations = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
@@ -129,7 +129,7 @@ foreach my $name ($leader, $other)
 {
 	is($cluster->state($name)->{term}, $term, "$name does not campaign while its log has no room");
 	$cluster->eventually(
-		"the node worker of $name survives the lack of room",
+		"the node worker of $name survives the shortage of room",
 		sub { ($cluster->worker($name, 'node') // 0) == $workers{$name} });
 	unlike(
 		log_of($name),

@@ -121,8 +121,8 @@ like(
 	'the server log says that the disk has no room for a longer Raft log');
 like(
 	log_of($leader),
-	qr/WARNING: +dropping entries .* which a member lacks/,
-	'the server log warns when entries are dropped that a member lacks');
+	qr/WARNING: +dropping entries .* which a member does not have/,
+	'the server log warns when entries are dropped that a member does not have');
 
 configure($_, 'max_wal_size',         '1GB') foreach $leader, $other;
 configure($_, 'raft_pg.max_log_size', '8MB') foreach $leader, $other;
@@ -141,6 +141,6 @@ $cluster->becomes($other, $megabytes, 8, 'a log gives back an extension that has
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'the member is back again');
-is(snapshots(), $snapshots + 1, 'a member that lacks dropped entries gets a snapshot');
+is(snapshots(), $snapshots + 1, 'a member that does not have dropped entries gets a snapshot');
 
 done_testing();

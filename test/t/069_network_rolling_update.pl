@@ -228,7 +228,7 @@ my ($script) = glob(
 rename $script, "$script.whole" or die "$script: $!";
 append_to_file($script, "-- forgets the new tables\n");
 like(refusal('b', $update),
-	qr/^42P01/, 'the leader refuses an update that lacks a table of its version');
+	qr/^42P01/, 'the leader refuses an update that does not have a table of its version');
 rename "$script.whole", $script or die "$script: $!";
 like(refusal('c', $update),          qr/^25006/, 'a follower refuses the update');
 like(refusal('b', "BEGIN; $update"), qr/^25001/, 'the update is refused in a transaction block');

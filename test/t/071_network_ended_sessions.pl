@@ -66,7 +66,7 @@ $client->run('SELECT ' . $cluster->start_call('a', $members));
 $peer->accept_login;
 check_moments('a query to a member');
 
-# Once b has said that it is empty, a founds the group.
+# Once b has said that it is empty, a bootstraps the group.
 $peer->answer_initial_member(
 	'b',
 	$client->value('SELECT group_id FROM raft.node'),

@@ -48,7 +48,7 @@ sub list
 	my $line = sprintf q{raft_pg.members = '%s'}, join ', ',
 	  map { "$_=127.0.0.1:" . $cluster->node($_)->port } @_;
 
-	perform('Add a node', steps => [1], adapt => sub { $line });
+	perform('Add a server', steps => [1], adapt => sub { $line });
 	return $line;
 }
 
@@ -117,23 +117,23 @@ is((perform('Read current data on a follower'))[1],
 	110, "the manual's way to read on a follower shows current data");
 perform('React to a change of leader');
 $cluster->make_leader('a');
-perform('Connect to any node', steps => [1]);
+perform('Connect to any server', steps => [1]);
 $cluster->wait_for($_, q{SELECT current_setting('raft_pg.relay_roles') <> ''})
   foreach $cluster->names;
 is_deeply(
-	[ perform('Connect to any node', steps => [ 2, 3 ]) ],
+	[ perform('Connect to any server', steps => [ 2, 3 ]) ],
 	[ map { $cluster->node($_)->port } qw(a b) ],
 	'the connection strings of a follower lead to the leader, and to the node itself');
-perform('Hand over the leadership');
+perform('Perform a switchover');
 is($cluster->wait_leader, 'b', "the manual's switchover makes the named node the leader");
-perform('Prefer a server as leader', 'that node' => 'b');
+perform('Prefer a server as leader', 'that server' => 'b');
 
 # --- monitoring.md and troubleshooting.md ---
 
 like((perform('Watch a group'))[1], qr/^b\|leader\|running/m, 'the monitor sees the leader');
 is((perform('Check that a failover is safe'))[0],
 	'', "the manual's check finds nothing that a failover would lose");
-is((perform('Compare the nodes'))[0],
+is((perform('Compare the servers'))[0],
 	'', "the manual's comparison of the nodes finds no difference");
 
 perform('Set an apply function');
@@ -141,7 +141,7 @@ $cluster->catch_up;
 like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING what'),
 	qr/apples/, 'a command is applied');
 like(
-	(perform('Repair a node', 'that node' => 'c'))[0],
+	(perform('Repair a node', 'that server' => 'c'))[0],
 	qr/^postgres\|rows of shop.orders\|c\|/,
 	"the manual's query finds the node that differs");
 is(run('c', 'SELECT count(*) FROM shop.orders'),
@@ -150,7 +150,7 @@ is(run('c', 'SELECT count(*) FROM shop.orders'),
 run('b', q{SELECT raft_propose_async(repeat('[', 100000))});
 $cluster->wait_for($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft')
   foreach $cluster->names;
-my @skip = perform('Skip a command', 'any node' => 'c', 'the same node' => 'c');
+my @skip = perform('Skip a command', 'any server' => 'c', 'the same server' => 'c');
 like($skip[0], qr/stack depth/, 'a command stops the appliers');
 like($skip[2], qr/\|57000\|/,   "the manual's steps skip a command that stops the appliers");
 ok($cluster->catch_up, 'all nodes continue');
@@ -160,7 +160,7 @@ ok($cluster->catch_up, 'all nodes continue');
 perform('Let a member be away for longer');
 set_up('d', list(qw(a b c d)), '');
 ok(voters(qw(a b c d)), 'a fourth server votes in both databases');
-perform('Add a node', steps => [3], 'the new server' => 'd');
+perform('Add a server', steps => [3], 'the new server' => 'd');
 is(balance('d') . ' ' . second('d'), '90 7', 'a fourth server has the rows of both databases');
 perform('Allow new servers to join');
 
@@ -171,17 +171,17 @@ $moved->start;
 ok($cluster->wait_for('d', q{SELECT state = 'failed' FROM raft_state()}, dbname => $_),
 	"a moved directory does not start its node in $_")
   foreach qw(postgres second);
-like((perform('Wait for all members', 'any node' => 'a'))[0],
+like((perform('Wait for all members', 'any server' => 'a'))[0],
 	qr/\Apostgres\|d\|error\|failed\|.*\Z/, 'the wait for all members shows a server that has failed, once');
-perform('Move a data directory', 'that node' => 'd');
+perform('Move a data directory', 'that server' => 'd');
 ok(voters(qw(a b c d)),
 	'a moved server is a member in both databases once its identity is confirmed');
 $cluster->eventually('the wait for all members ends when they run again',
-	sub { (perform('Wait for all members', 'any node' => 'a'))[0] eq '' });
-like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
+	sub { (perform('Wait for all members', 'any server' => 'a'))[0] eq '' });
+like((perform('Upgrade raft_pg or a minor version', 'that server' => 'd'))[0],
 	qr/^b\|\d+$/m, "the manual's query shows the protocol that all members speak");
 perform('Upgrade the C library or ICU');
-perform('Leave the group', 'that node' => 'd');
+perform('Leave the group', 'that server' => 'd');
 ok(voters(qw(a b c)), 'a server leaves the groups of both databases');
 $moved->stop;
 
@@ -192,12 +192,12 @@ $standby->init_from_backup($cluster->node('c'), 'copy');
 $standby->append_conf('postgresql.conf', "raft_pg.node = 'f'\nlisten_addresses = '127.0.0.1'");
 $standby->set_standby_mode;
 $standby->start;
-perform('Add a node from a base backup', 'the new server' => 'f');
+perform('Add a server from a base backup', 'the new server' => 'f');
 ok(voters(qw(a b c f)), 'a base backup joins with both databases');
 
-perform('Remove a node');
+perform('Remove a server');
 ok(voters(qw(a b f)), 'c is removed from both groups');
-perform('Leave the group', 'that node' => $_) foreach qw(c f);
+perform('Leave the group', 'that server' => $_) foreach qw(c f);
 $cluster->node($_)->stop foreach qw(c f);
 voters(qw(a b));
 perform('Add a witness', 'the new server' => set_up('w', list(qw(a b w)), q{raft_pg.node = ''}));
@@ -216,7 +216,7 @@ is(balance('b'), 90, 'a dump is restored into the running group');
 
 # --- uninstall.md ---
 
-perform('Leave the group',           'that node'  => $_) foreach qw(w a);
+perform('Leave the group',           'that server'  => $_) foreach qw(w a);
 perform('Return to a single server', 'the leader' => 'b');
 is(balance('b') . ' ' . second('b'), '90 7', 'both databases remain');
 is($cluster->error('b', 'UPDATE account SET balance = balance', user => 'app_user'),

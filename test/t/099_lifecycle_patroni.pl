@@ -282,7 +282,7 @@ $primary = $cluster->wait_leader;
 
 # --- and back ---
 
-perform('Leave the group', undef, 'that node' => \&standbys);
+perform('Leave the group', undef, 'that server' => \&standbys);
 perform('Return to a single server');
 perform('Go back to Patroni', [2]);
 system_or_bail(qw(sed -i /raft/d),

@@ -68,9 +68,9 @@ is(alarms($_), '', "a start with pauses and CREATE DATABASE log nothing alarming
 
 # --- a replacement ---
 
-my ($empty, $restart, $check, $restart_again, $upgrade) = steps('Replace a node');
+my ($empty, $restart, $check, $restart_again, $upgrade) = steps('Replace a server');
 my ($members) = steps('Wait for all members');
-my ($ini, $archiving, $stanza) = steps('Archive the WAL of each node');
+my ($ini, $archiving, $stanza) = steps('Archive the WAL of each server');
 my $archives = RaftManual::pgbackrest_knows_server();
 
 if ($archives)

@@ -90,8 +90,8 @@ $error = error_of($leader, "SELECT raft_alter_node('d', kind => 'voter', timeout
 is($error->{C}, '57014', 'the promotion of a learner that has not caught up ends at its timeout');
 like(
 	$error->{D},
-	qr/node "d" joins and lacks \d+ entries/,
-	'the error of that promotion says how many entries the learner lacks');
+	qr/node "d" joins and is missing \d+ entries/,
+	'the error of that promotion says how many entries the learner does not have');
 like(
 	$cluster->state($leader)->{change},
 	qr/node "d" joins/,

@@ -272,7 +272,7 @@ $caller->send_raw(
 			term          => $term,
 			recipient_log => $proof)));
 ok($stop->wait_reached('judging_removal'),
-	'a caller that the newest configuration lacks is checked for its removal');
+	'a caller that the newest configuration does not have is checked for its removal');
 my $undone = $term++;
 append($index, $undone, $index + 1,
 	RaftFrame::record(index => $index + 1, term => $term, data => 'in its place'));

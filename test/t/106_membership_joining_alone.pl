@@ -52,7 +52,7 @@ like(
 like(
 	call_as('a', 1, recipient_log => $proof)->{M},
 	qr/different log/,
-	'a joining node refuses a caller that lacks the log of the member that it names');
+	'a joining node refuses a caller that does not have the log of the member that it names');
 ok(call_as('x', 9, recipient_log => $proof)->{hello},
 	'a caller that knows the log of this node may have joined later');
 

@@ -247,14 +247,14 @@ ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'),
 
 run('d', join ';', map { "UPDATE large SET n = -n WHERE n % 10 = $_" } 0 .. 9);
 $cluster->eventually(
-	'the log drops what the backup lacks',
+	'the log drops what the backup does not have',
 	sub {
 		run('d', 'SELECT raft.compact()');
 		run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
 	});
 run(standby('e'), 'SELECT pg_promote(); ' . join_call('e'));
 ok( $cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'),
-	'a clone joins although the log lacks what followed its backup');
+	'a clone joins although the log does not have what followed its backup');
 is(snapshots('e') . same('d', 'e'), '1', 'an outdated clone joins by a snapshot');
 $cluster->node('e')->stop;
 

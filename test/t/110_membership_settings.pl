@@ -1,4 +1,4 @@
-# Nodes start from settings: empty servers found a group, replace their former selves and join as
+# Nodes start from settings: empty servers bootstrap a group, replace their former selves and join as
 # further members.  What must not start says why, and starts when the mistake is corrected.  A server
 # with data is adopted.
 #
@@ -65,7 +65,7 @@ unlike(
 	'a member that calls early is not logged as a failed login');
 is($cluster->node('a')->psql('postgres', 'CREATE DATABASE plain'), 0, 'template1 can be copied');
 
-# --- founding, after mistakes in the password file and the list ---
+# --- bootstrapping, after mistakes in the password file and the list ---
 
 RaftListed::write_password_file(mode => 0640);
 $cluster->configure(['a'], members => $cluster->list(@abc));
@@ -92,7 +92,7 @@ is(scalar(() = log_of('a') =~ /cannot start yet: waiting for node "c", which has
 	1, 'a reason is logged once');
 $cluster->configure(['c'], members => $cluster->list(qw(c b a)));
 ok($cluster->wait_members(@abc),
-	'three empty servers found a group, in whatever order they list the members');
+	'three empty servers bootstrap a group, in whatever order they list the members');
 
 # A follower gives a client's failed login the same SQLSTATE as a member's early call.
 my ($target) = $cluster->others($cluster->wait_leader);
@@ -164,7 +164,7 @@ my $admit      = qq{admit_known('$follower', 'voter', '', '', '', 0, '', NULL)};
 foreach my $role (qw(plain copier reader))
 {
 	is($cluster->client($leader, user => $role)->query("SELECT raft.$_")->{error}{C},
-		'42501', 'a role that lacks a privilege of the members is refused')
+		'42501', 'a role that does not have a privilege of the members is refused')
 	  or diag("$role: $_")
 	  foreach q{node_status('a')}, $admit;
 }
@@ -259,7 +259,7 @@ $cluster->waits('a', qr/^waiting for/);
 run('a', 'SELECT raft_start()');
 $cluster->configure([qw(a b)], members => $cluster->list('a'));
 ok($cluster->wait_members('a'),
-	'an initial member starts anew with a corrected list, here as a group of one');
+	'an initial member starts again with a corrected list, here as a group of one');
 $cluster->configure([qw(a b)], members => $cluster->list(qw(a b)));
 $cluster->start_again('b');
 ok($cluster->wait_members(qw(a b)), 'a group of one grows with raft_pg.members');

@@ -1,6 +1,6 @@
 # Three nodes that start from settings lose their disks, or are absent, in every combination.  An
 # emptied server comes back as a new member if a majority has its data, and otherwise waits.  It never
-# takes its former id, and never founds a second group.
+# takes its former id, and never bootstraps a second group.
 #
 # make check empties two servers, and EXTRA=1 also one and three, while one server starts late.  The
 # long form has all combinations, and its members need their password.
@@ -42,7 +42,7 @@ my @naming = map { start_held($_, 'name_logs') } @abc;
 $naming[0]->wait_reached('name_logs');
 $cluster->empty('c');
 my $opening = start_held('c', 'opening');
-ok($opening->wait_reached('opening'), 'a server that is emptied during the formation founds again');
+ok($opening->wait_reached('opening'), 'a server that is emptied during the formation bootstraps again');
 $_->clear('name_logs') foreach @naming[ 0, 1 ];
 ok( $cluster->on_leader('CREATE TABLE item AS SELECT 1 AS id', qw(a b)),
 	'a group is formed although an initial member was emptied during the formation');
@@ -89,7 +89,7 @@ foreach my $combination ($ENV{RAFT_LONG} ? glob '{i,a,e,x}' x 3 : qw(aee iae eex
 		{
 			my $unasked = join '|', @$started;
 			ok($cluster->waits($name, qr/(?!.*node "($unasked)")$reason.*$others/),
-				'an emptied server waits, and founds no group')
+				'an emptied server waits, and bootstraps no group')
 			  or diag("$combination: $name");
 			is($cluster->value($name, 'SHOW transaction_read_only'),
 				'on', 'an emptied server that waits takes no writes');

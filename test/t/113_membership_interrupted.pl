@@ -1,4 +1,4 @@
-# Nodes that start from settings are interrupted while they found or join a group, and lose their
+# Nodes that start from settings are interrupted while they bootstrap or join a group, and lose their
 # disks while it runs: the leader, a witness, two of five, with two databases, beside an old backup.
 #
 # In the long form the members need their password, and three of five lose their disks, too.
@@ -113,7 +113,7 @@ ok( $cluster->wait_members(@abc)
 	'an emptied server joins both groups');
 is( run('c', $group, 'other'),
 	run('a', $group, 'other'),
-	'an emptied server founds no second group in another database');
+	'an emptied server bootstraps no second group in another database');
 is(run('c', 'SELECT raft.is_main()'), 't', 'the first listed database governs the roles');
 
 # --- an old backup ---
@@ -124,7 +124,7 @@ RaftDirectory::replace($cluster->node('c'), $backup);
 $cluster->start_again(@abc);
 ok( $cluster->waits(
 		$_, qr/^the group exists, but has no leader: waiting for node "c", which is a member/),
-	"$_ founds no group beside a restored backup") foreach qw(a b);
+	"$_ bootstraps no group beside a restored backup") foreach qw(a b);
 is(rows('c'), 1, 'a restored backup keeps its data beside empty servers');
 
 # --- five members ---
@@ -132,7 +132,7 @@ is(rows('c'), 1, 'a restored backup keeps its data beside empty servers');
 $cluster->empty('c');
 $cluster->configure(\@five, members => $cluster->list(@five));
 $cluster->start_again(qw(c d e));
-ok($cluster->wait_members(@five), 'five servers found a group');
+ok($cluster->wait_members(@five), 'five servers bootstrap a group');
 $cluster->define('CREATE TABLE item AS SELECT 1 AS id');
 my @lost = ($cluster->wait_leader, ($cluster->others($cluster->wait_leader))[0]);
 $cluster->empty(@lost);

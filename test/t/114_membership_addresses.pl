@@ -41,7 +41,7 @@ sub list
 
 	return perform(
 		'Change an address',
-		'every node' => sub { @$names },
+		'every server' => sub { @$names },
 		adapt        => sub { $_[1] =~ s/'.*'/'$members'/r });
 }
 
@@ -185,7 +185,7 @@ is(restore($addresses[0]), 'app', 'a recovered node without an address checks th
 is(restore(at(a => '127.0.0.1')), 'app', 'a recovered node checks it at its listed address');
 addresses_become('a', [ at(a => '127.0.0.1') ], 'a recovered node keeps its options');
 like(
-	(perform('Wait for all members', 'any node' => 'a'))[0],
+	(perform('Wait for all members', 'any server' => 'a'))[0],
 	qr/^\|b\|error\|no member\|.*\n\|c\|error\|no member\|/m,
 	'the wait for all members includes listed servers that have not joined');
 

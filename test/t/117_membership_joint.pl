@@ -66,7 +66,7 @@ RaftFrame::open_stream($stream, RaftFrame::call($group, 'b', 'a'), RaftFrame::in
   or die 'the stream was refused';
 $peer->accept_stream;
 $cluster->eventually(
-	'the leader warns of a member that lacks entries which it has acknowledged',
+	'the leader warns of a member that does not have entries which it has acknowledged',
 	sub {
 		my $append = $peer->receive_frame(1);
 		$stream->send_raw(

@@ -1,5 +1,5 @@
 # Administrator mistakes.  A member's disk is set back in place, and the others' records of it are
-# deleted, so that it helps to elect a leader that lacks what it had acknowledged.  The member that still
+# deleted, so that it helps to elect a leader that does not have what it had acknowledged.  The member that still
 # has those commands does not follow.  Its group fails with a clear error, while its server keeps running.
 
 use strict;
@@ -35,9 +35,9 @@ $cluster->locally($away, 'DELETE FROM raft.peers');
 RaftDirectory::set_back($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
 ok($cluster->wait_leader($away, $forgetful),
-	'two members that lack the commands elect a leader after a disk was set back');
+	'two members that do not have the commands elect a leader after a disk was set back');
 ok( $cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful),
-	'the leader of the members that lack the commands takes new ones');
+	'the leader of the members that do not have the commands takes new ones');
 
 my $node = $cluster->node($leader);
 my $log  = -s $node->logfile;
@@ -45,7 +45,7 @@ $node->start;
 $cluster->locally($leader, 'DELETE FROM raft.peers');
 my $postmaster = $node->{_pid};
 ok($cluster->wait_state($leader, state => 'failed'),
-	'a node that has committed entries which its new leader lacks stops with an error');
+	'a node that has committed entries which its new leader does not have stops with an error');
 like(
 	$cluster->state($leader)->{reason} // '',
 	qr/Raft consistency check failed.*Assertion/,

@@ -1,4 +1,4 @@
-# A clone of a node's directory lacks what the node has acknowledged since.  However it was made,
+# A clone of a node's directory does not have what the node has acknowledged since.  However it was made,
 # and whichever members are up when it is started, it is detected before it votes, so that nothing
 # acknowledged is lost.
 #
@@ -62,7 +62,7 @@ sub lose_all_but
 	ok($cluster->kill9($leader), 'the leader dies');
 	$cluster->start_again($away);
 	$cluster->eventually(
-		'a clone accepts no stream of a member that lacks acknowledged commands',
+		'a clone accepts no stream of a member that does not have acknowledged commands',
 		sub {
 			(   $cluster->value($away,
 					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'") // ''

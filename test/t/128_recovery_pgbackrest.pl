@@ -78,11 +78,11 @@ sub perform
 
 # With checksums, pgBackRest also checks each page of raft_pg's log.
 run_log([ qw(pg_checksums --enable --no-sync), $cluster->node($_)->data_dir ]) foreach @archived;
-perform('Archive the WAL of each node', steps => [ 1, 2 ]);
+perform('Archive the WAL of each server', steps => [ 1, 2 ]);
 $cluster->node($_)->stop foreach @archived;
 RaftManual::start($cluster);
 $cluster->make_leader('b') if !$ENV{RAFT_LONG};
-perform('Archive the WAL of each node', steps => [3]);
+perform('Archive the WAL of each server', steps => [3]);
 perform('Take backups', steps => [1], 'every server' => sub { @backed_up });
 $cluster->on_leader(q{INSERT INTO item (word) VALUES ('incremental')});
 $cluster->catch_up;
@@ -118,18 +118,18 @@ my $wanted = 'x y z incremental archived failed-over';
 my @chosen = ('the chosen server' => $chosen);
 
 $cluster->node($_)->stop('fast') foreach @left;
-perform('Restore to a point in time', steps => [2], @chosen);
+perform('Restore to a point in time (PITR)', steps => [2], @chosen);
 $cluster->node($chosen)->start;
 $cluster->becomes(
 	$chosen,  'SELECT pg_get_wal_replay_pause_state()',
 	'paused', 'the recovery reaches its target');
-is((perform('Restore to a point in time', steps => [3], @chosen))[0],
+is((perform('Restore to a point in time (PITR)', steps => [3], @chosen))[0],
 	'paused', 'a recovery pauses at its target, as the manual says');
 is(words($chosen), $wanted,
 	'a restored server has the commits of both leaders, and not the mistake');
 is(run($chosen, 'SELECT node FROM raft_history ORDER BY term DESC LIMIT 1'),
 	$chosen, 'a restored backup has the history of leaders');
-like((perform('Restore to a point in time', steps => [4], @chosen))[0],
+like((perform('Restore to a point in time (PITR)', steps => [4], @chosen))[0],
 	qr/^visible\|/m, "raft_recover() keeps what is visible after pgBackRest's restore");
 run($chosen, q{INSERT INTO item (word, n) VALUES ('restored', 1)});
 

@@ -41,13 +41,13 @@ $cluster->define(
 append_to_file($node->data_dir . '/gate', '');
 $cluster->node($other)->stop;
 $cluster->execute($leader, q{INSERT INTO item SELECT 'row ' || generate_series(1, 50)});
-is(dump_and_barrier(), '0 57P03', 'raft_barrier() fails on a follower whose dump would lack rows');
+is(dump_and_barrier(), '0 57P03', 'raft_barrier() fails on a follower whose dump would not have rows');
 
 $cluster->node($leader)->stop('immediate');
 $node->poll_query_until('postgres', 'SELECT leader IS NULL FROM raft_state()');
 $node->safe_psql('postgres', 'SELECT raft_recover(accept_loss => true)');
 is(dump_and_barrier(), '0 57P03',
-	'raft_barrier() also fails after raft_recover(), while a dump would lack rows');
+	'raft_barrier() also fails after raft_recover(), while a dump would not have rows');
 
 set_wait_timeout('2s');
 like(

@@ -31,7 +31,7 @@ $cluster->client('a', timeout => 90)
 $shown  = (figures())[0];
 $stored = $cluster->value('a', 'SELECT applied_index FROM raft.applied');
 kill 'TERM', $pid;
-$cluster->eventually('the applier is started anew',
+$cluster->eventually('the applier is started again',
 	sub { ($cluster->worker('a', 'applier') // $pid) != $pid });
 cmp_ok($stored + 600, '<', $shown, 'the stored applied index is far behind the one that was shown');
 $cluster->eventually('a new applier continues from the stored applied index',

@@ -119,7 +119,7 @@ $cluster->start_again($leader);
 comes_true(
 	$leader,
 	'SELECT raft_is_leader()',
-	'a stuck leader hands over when the healthy node is back');
+	'a stuck leader transfers the leadership when the healthy node is back');
 
 # --- repair ---
 

@@ -137,7 +137,7 @@ switch_over() foreach 1, 2;
 is($cluster->value($leader, 'SELECT count(*) FROM cache'),
 	0, 'unlogged rows do not outlast another leader, even if that has committed nothing');
 
-# --- errors that a new process does not have, and errors that no repair mends ---
+# --- errors that a new process does not have, and errors that no repair fixes ---
 
 # A command fails in the process with the given id, or on the server with the given port.
 run(q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$BEGIN

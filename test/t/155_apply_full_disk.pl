@@ -211,7 +211,7 @@ like(error($leader, $orders), qr/^53400/, 'writes fail once the logs of stuck fo
 is(error($leader, 'SET raft_pg.wait_timeout = 0; DROP TABLE event, copy'),
 	'', 'DROP TABLE finds room in full logs');
 set('wait_timeout', '80s', $leader);
-recovers('DROP TABLE frees the disks, also of a follower whose log lacks it');
+recovers('DROP TABLE frees the disks, also of a follower whose log does not have it');
 like(
 	$cluster->repairs,
 	qr/node "$followers[0]"/,

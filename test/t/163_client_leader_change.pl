@@ -67,7 +67,7 @@ sub live
 	) // '';
 }
 
-# --- a leader that hands over ---
+# --- a leader that transfers the leadership ---
 
 is($cluster->value($leader, 'SELECT has_quorum FROM raft_state()'), 't', 'the leader has a quorum');
 is($cluster->value($next,   'SELECT has_quorum FROM raft_state()'),

@@ -1,5 +1,5 @@
 # A background worker that another extension keeps running, as pg_cron does, works only on the
-# leader, and starts anew with each leadership.
+# leader, and starts again with each leadership.
 #
 # Not the README's set-up, because its workers must be running before the group begins.
 

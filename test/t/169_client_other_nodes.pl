@@ -107,7 +107,7 @@ like(login($follower, user => 'nobody', dbname => 'template1'),
 $cluster->start_spares(qw(new witness));
 passes_over('new', 'a server that has not joined yet');
 like(login('new', dbname => 'missing'),
-	qr/^57P03/, 'libpq is told to pass over a server that lacks the database');
+	qr/^57P03/, 'libpq is told to pass over a server that does not have the database');
 
 my $join = "'" . $cluster->conninfo($leader) . "'";
 $points = RaftInjection->new($cluster, 'new');

@@ -107,12 +107,12 @@ sub psql
 # --- who is relayed ---
 
 my $client = relayed();
-is($cluster->runs_on($client), $leader, 'a follower relays a member of a listed role');
+is($cluster->runs_on($client), $leader, 'a follower relays a member of a replication role');
 is($client->value(q{INSERT INTO item VALUES (1) RETURNING id}), 1, 'a relayed session can write');
 is($cluster->runs_on(relayed(user => 'reader')), $follower, 'other roles reach the node itself');
 is($cluster->runs_on(relayed(user => undef)),    $follower, 'superusers are not relayed');
 is($cluster->runs_on(relayed(user => 'cdc', replication => 'database')),
-	$follower, 'replication connections of an unlisted role are not relayed');
+	$follower, 'replication connections of a role that is no replication role are not relayed');
 is($cluster->runs_on(relayed(user => 'cdc', application_name => 'raft_pg: x -> y')),
 	$follower, 'the connections of members are not relayed');
 is($cluster->runs_on(relayed(options => $_)),

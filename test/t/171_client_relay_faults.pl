@@ -267,9 +267,9 @@ is_deeply(
 		CREATE ROLE bob LOGIN IN ROLE apps, staff; CREATE ROLE late LOGIN IN ROLE apps}),
 	{ rows => [], committed => 1 },
 	'changes of roles do not wait again for a follower that was too late');
-is(who(app($follower, user => 'late')), '57P03', 'a follower that lacks a new role answers 57P03');
+is(who(app($follower, user => 'late')), '57P03', 'a follower that does not have a new role answers 57P03');
 is(who(app($follower, user => 'bob')),
-	'57P03', 'a follower answers 57P03 if pg_hba.conf needs a role that it lacks');
+	'57P03', 'a follower answers 57P03 if pg_hba.conf needs a role that it does not have');
 is($cluster->runs_on(app($follower)),
 	$leader, 'a lagging follower relays roles that have not changed');
 

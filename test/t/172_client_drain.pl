@@ -285,7 +285,7 @@ $cluster->catch_up;
 settle();
 is(code($answer), $leader eq $old ? '57014' : '', 'a call does not fail if its transfer happens');
 
-# A call on a follower reaches the leader only when that has handed over to this follower.
+# A call on a follower reaches the leader only when that has transferred the leadership to this follower.
 $old = $leader;
 ($next, $third) = $cluster->others($leader);
 my $earlier = $cluster->client($old);

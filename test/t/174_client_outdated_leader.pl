@@ -99,7 +99,7 @@ is( join(' ',
 is(login($survivors[0], qw(hired missing)),
 	'28000', 'a relay denies what pg_hba.conf rejects for a database that does not exist');
 
-# --- a failover to a server that lacks the last changes of roles ---
+# --- a failover to a server that does not have the last changes of roles ---
 
 foreach my $name (@survivors)
 {
@@ -110,7 +110,7 @@ execute(
 	$first, q{ALTER ROLE ann PASSWORD 'new'; DROP ROLE dropped, boss, relayed; CREATE USER fresh;
 	GRANT staff TO hired; REVOKE staff FROM fired});
 must_retry(
-	'a follower that lacks a membership for pg_hba.conf sends the client on' =>
+	'a follower that does not have a membership for pg_hba.conf sends the client on' =>
 	  [ $survivors[0], 'hired', 'shop' ],
 	'a relay with old roles does not deny a new role' => [ $survivors[0], qw(fresh shop) ],
 	'a relay with old roles does not call a new password wrong' =>
@@ -153,7 +153,7 @@ like(
 my %slow          = map { $_ => begin_login($leader, 'ann', 'shop', $_) } qw(old new);
 my $slow_at_relay = begin_login($other, qw(ann shop new));
 
-# A leader that lags rightly hands over to a follower that has caught up, so the leader must do that first.
+# A leader that lags rightly transfers the leadership to a follower that has caught up, so the leader must do that first.
 $inject{$leader}->clear('committing');
 is(final_login($leader, 'steady', 'shop'), 'ok', 'a leader that has caught up admits clients');
 $cluster->wait_for($leader, q{SELECT state = 'running' FROM raft_state()});
@@ -186,7 +186,7 @@ my @briefly = (options => '-c raft_pg.wait_timeout=100');
 $inject{$first}->set($_, 'error') foreach @failing;
 $cluster->start_again($first);
 like($cluster->outcome($first, $drop),
-	qr/^25006/, 'a follower does not skip a database that it lacks');
+	qr/^25006/, 'a follower does not skip a database that it does not have');
 
 # The leader fails between the two phases of a change of roles.
 $inject{$_}->set('settling', 'wait') foreach $first, $other;
@@ -230,7 +230,7 @@ $inject{$first}->clear('snapshot_taken');
 execute($first, 'SELECT raft_start()', dbname => 'wiki');
 is(final_login($first, 'steady', 'wiki'), 'ok', 'a node admits readers after its first snapshot');
 
-# A leader that has lacked a database may be about to hand over, so choose one that has not.
+# A leader that has did not have a database may be about to transfer the leadership, so choose one that has not.
 $cluster->settle;
 $cluster->make_leader($other);
 execute($first, 'CREATE DATABASE reports', options => '-c raft_pg.local_databases=on');

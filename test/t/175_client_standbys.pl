@@ -55,7 +55,7 @@ is(ask($first,  'shop', $in_recovery), 't', 'a follower is a standby to an ordin
 is(ask($first,  $_,     $in_recovery), 'f', "$_ can take a backup, and sees the server")
   foreach qw(streamer archiver);
 is(ask($first, 'monitor', $in_recovery),
-	't', 'a listed role sees a standby although it can take a backup');
+	't', 'a replication role sees a standby although it can take a backup');
 is(ask($first, 'shop', 'SELECT inlined() AND definer()'),
 	't', 'functions see a standby like their caller');
 is(ask($first, 'shop', "SET $parallel = on; $in_recovery"), 't',
@@ -132,7 +132,7 @@ $cluster->start_again($first);
 $cluster->becomes($first, monitor($shows_commit), 't',
 	'a follower that is held from its start still has a replay time');
 is(ask($first, 'shop', 'SELECT num_nulls(pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn())'),
-	2, 'an unlisted role cannot mistake the end of crash recovery for a replay position');
+	2, 'a role that is no replication role cannot mistake the end of crash recovery for a replay position');
 
 # --- synchronous_commit ---
 
@@ -162,7 +162,7 @@ my $sender = $cluster->client($leader, replication => 'database', application_na
 my $sent   = q{SELECT sent_lsn IS NULL FROM pg_stat_replication WHERE application_name = 'cdc'};
 $sender->send_query('START_REPLICATION SLOT cdc LOGICAL 0/0');
 $cluster->becomes($leader, $sent, 'f', 'a superuser sees a WAL sender with its LSNs');
-is(ask($leader, 'monitor', $sent), 't', 'a listed role sees a WAL sender without its LSNs');
+is(ask($leader, 'monitor', $sent), 't', 'a replication role sees a WAL sender without its LSNs');
 $sender->close;
 
 $writer->run('SET synchronous_commit = remote_apply');

@@ -101,7 +101,7 @@ ok($cluster->wait_leader, 'the group has a leader after the stopped member is st
 $cluster->eventually('the log says that the trouble is over',
 	sub { lines($leader, qr/stream to Raft node "$stopped" is open/) });
 
-# --- a role that lacks a privilege ---
+# --- a role that does not have a privilege ---
 
 $cluster->define(
 	q{

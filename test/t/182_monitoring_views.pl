@@ -1,5 +1,5 @@
 # The views tell the truth: a refused member shows who refuses it and why, and so does the refusing
-# one; an error disappears with its cause; a new leader does not show its peers as lacking the whole
+# one; an error disappears with its cause; a new leader does not show its peers as missing the whole
 # log; and before the log is full, the views show which member keeps entries from being dropped.
 
 use strict;
@@ -117,8 +117,8 @@ is(scalar @warnings, 3, 'the server log has three warnings about room')
   or diag(join "\n", @warnings);
 like(
 	$warnings[0] // '',
-	qr/dropping entries .* which a member lacks/,
-	'the first warning about room says that entries are dropped which a member lacks');
+	qr/dropping entries .* which a member does not have/,
+	'the first warning about room says that entries are dropped which a member does not have');
 like(
 	$warnings[1] // '',
 	qr/Raft log is 7\d% full/,

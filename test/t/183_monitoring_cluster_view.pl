@@ -145,11 +145,11 @@ $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership(
 has_history(
 	[$leader],
 	qr/^transfer $other: role "\S+" called raft_transfer_leadership\(\)\nstep down $leader: .*newer term/m,
-	'the old leader says why it has handed over');
+	'the old leader says why it has transferred the leadership');
 has_history(
 	[$other],
 	qr/^new leader $other: role "\S+" called raft_transfer_leadership/m,
-	'the history of a new leader says why the old one has handed over');
+	'the history of a new leader says why the old one has transferred the leadership');
 has_history([$away], qr/^new leader $other: $/m, 'the history of a follower names the new leader');
 
 $cluster->node($away)->safe_psql('postgres', "SELECT raft_repair('$other')");

@@ -71,8 +71,8 @@ is(RaftCatalogs::difference($cluster, $ENV{RAFT_LONG} ? () : ($leader, $odd)),
 	'', 'the comparison of catalogs in SQL finds no difference either');
 
 run($leader,
-	q{CREATE SEQUENCE anew; SELECT setval('anew', 100); DROP SEQUENCE anew; CREATE SEQUENCE anew;
-	BEGIN; SELECT nextval('anew'); ROLLBACK});
+	q{CREATE SEQUENCE again; SELECT setval('again', 100); DROP SEQUENCE again; CREATE SEQUENCE again;
+	BEGIN; SELECT nextval('again'); ROLLBACK});
 is(differing(), '',
 	'raft_verify() takes neither local changes nor a recreated sequence for a difference');
 run($leader, 'DROP FUNCTION fussy CASCADE');

@@ -96,7 +96,7 @@ reports("$odd authentication pg_hba.conf", 'a missing rule is reported', $cluste
 like(
 	detail('pg_hba.conf'),
 	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
-	"raft_check() shows the rule that a member's pg_hba.conf lacks");
+	"raft_check() shows the rule that a member's pg_hba.conf does not have");
 edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256',
 	'', $rules[1]);
 reports('', 'raft_check() ignores comments and layout in pg_hba.conf');

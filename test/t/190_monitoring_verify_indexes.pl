@@ -111,7 +111,7 @@ is($found{"$follower gated"}, 't', 'a check completes after it gave way, and bey
 like(
 	$found{"$follower lacking"},
 	qr/^f .*lacks matching index tuple/,
-	'an index that lacks a row is named with its node, without CREATE EXTENSION amcheck');
+	'an index that does not have a row is named with its node, without CREATE EXTENSION amcheck');
 is($found{"$leader lacking"},   't',   'an index is reported as damaged only where it is');
 is($found{"$follower invalid"}, undef, 'an invalid index is left out');
 like($found{"$follower tags"}, qr/^not checked: .* gin$/, 'a GIN index is listed as not checked');

@@ -196,7 +196,7 @@ foreach my $kind (qw(witness learner))
 	{
 		set(q{'raft_pg.drain_timeout', '6s'});
 		reports('witness setting raft_pg.drain_timeout',
-			"without '*', a witness lacks the changes, and those of raft_pg are reported");
+			"without '*', a witness does not have the changes, and those of raft_pg are reported");
 	}
 	else
 	{
@@ -246,7 +246,7 @@ SKIP:
 	skip 'slots cannot ask for failover', 1 if run($leader, 'SHOW server_version_num') < 170000;
 	run($leader,
 		q{SELECT pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)});
-	reports("postgres $leader failover slot cdc", 'a slot that asks for failover is reported');
+	reports("postgres $leader unsynchronized slot cdc", 'a slot that asks for failover is reported');
 	run($leader, q{SELECT pg_drop_replication_slot('cdc')});
 }
 

@@ -212,7 +212,7 @@ $cluster->node($odd)->append_conf('postgresql.conf', q{shared_preload_libraries 
 reports($leader, $preload, qr/^$/,
 	'a list without raft_pg is not reported while another overrides it');
 like(error($odd, "ALTER SYSTEM RESET $_"),
-	qr/^22023/, "RESET $_ is refused if postgresql.conf lacks raft_pg")
+	qr/^22023/, "RESET $_ is refused if postgresql.conf does not have raft_pg")
   foreach 'shared_preload_libraries', 'ALL';
 truncate $cluster->node($odd)->data_dir . '/postgresql.auto.conf', 0;
 reports(

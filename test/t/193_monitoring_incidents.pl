@@ -24,7 +24,7 @@ sub finds
 
 	$cluster->wait_until($property,
 		sub { $cluster->node($name)->safe_psql('postgres', $query) =~ $pattern });
-	return like((perform('Writes fail', 'any node' => $name))[0], $pattern, $property);
+	return like((perform('Writes fail', 'any server' => $name))[0], $pattern, $property);
 }
 
 # Returns the advice in the first line of the manual's table that fits the findings of this node.  Each
@@ -32,7 +32,7 @@ sub finds
 sub advice
 {
 	my ($name) = @_;
-	my $found = (perform('Writes fail', 'any node' => $name))[0];
+	my $found = (perform('Writes fail', 'any server' => $name))[0];
 
 	foreach my $line (RaftManual::section('Writes fail') =~ /^\| (.*) \|$/mg)
 	{
@@ -86,7 +86,7 @@ SKIP:
 	finds(
 		$ahead,
 		qr/\A\|$behind\|warning\|missing locale\|listed.utf8\|.*\z/,
-		'a locale that one member lacks is reported before it is used');
+		'a locale that one member does not have is reported before it is used');
 	install_locale('listed.utf8', $behind);
 	install_locale('hidden.utf8', $leader, $behind);
 	$cluster->define(q{CREATE COLLATION own (locale = 'hidden.UTF-8')});
@@ -117,7 +117,7 @@ $cluster->wait_until(
 		  /extended/;
 	});
 finds($ahead, qr/\|$leader\|warning\|lagging slot\|cdc\|/, 'a forgotten slot is found');
-is((perform('A slot was forgotten', 'the node of the finding' => $leader))[0],
+is((perform('A slot was forgotten', 'the server of the finding' => $leader))[0],
 	'cdc|raft_pg|postgres', "the manual's query shows a forgotten slot as one of the group");
 $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all servers');
 

@@ -179,7 +179,7 @@ is(run($leader, q{SELECT database, object FROM raft_check() WHERE problem = 'unl
 
 # --- encodings ---
 
-# The names are in UTF-8, and LATIN1 lacks the second one's letter.
+# The names are in UTF-8, and LATIN1 does not have the second one's letter.
 my ($latin, $cyrillic) = ("caf\xc3\xa9", "\xd0\xb4");
 
 run($leader, qq{CREATE DATABASE "$_" ENCODING LATIN1 LOCALE 'C' TEMPLATE template0}, 'postgres')

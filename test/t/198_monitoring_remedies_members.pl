@@ -73,7 +73,7 @@ sub restore
 	return $node->start;
 }
 
-# Stops c, starts a server with its name and address, and waits until that has founded a group of its own.
+# Stops c, starts a server with its name and address, and waits until that has bootstrapped a group of its own.
 sub start_stranger
 {
 	my $node = $cluster->node('x');

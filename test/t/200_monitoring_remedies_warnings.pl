@@ -383,7 +383,7 @@ my @plants = (
 		remedy => 'Connect its consumer to one server, and drop the slot on the others.',
 		follow => sub { drop_slot($_[0]{object}, 'b') },
 		clean  => sub { drop_slot(twice => 'a') } },
-	{   problem => 'failover slot',
+	{   problem => 'unsynchronized slot',
 		skip    => $cluster->node('a')->pg_version < 17 && 'slots cannot ask for failover',
 		plant   => sub {
 			sql(a => app =>

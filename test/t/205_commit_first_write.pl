@@ -150,7 +150,7 @@ cmp_ok(
 is(code_of($ids{txid_current_snapshot}->answer),
 	'40001', 'a new leader refuses to show a snapshot from before its leadership');
 
-# --- a snapshot that lacks the last entry of another leader, but not a later transaction of this node ---
+# --- a snapshot that does not have the last entry of another leader, but not a later transaction of this node ---
 
 change_leader('INSERT INTO old VALUES (2)', 'committing');
 $cluster->node($leader)->safe_psql('template1', 'SELECT txid_current()');

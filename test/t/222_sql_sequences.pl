@@ -394,7 +394,7 @@ $cluster->value($follower, 'SELECT raft_repair()');
 goes_on('a follower whose sequence was defined otherwise continues after a repair');
 $cluster->secretly($follower, 'DROP SEQUENCE "späte" CASCADE');
 leader_does('INSERT INTO late DEFAULT VALUES');
-stops_with('a follower stops at a sequence that it lacks',
+stops_with('a follower stops at a sequence that it does not have',
 	qr/sequence with OID \d+ does not exist/);
 $cluster->value($follower, 'SELECT raft_repair()');
 goes_on('a follower gets a missing sequence back by a repair');

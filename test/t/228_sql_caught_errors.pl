@@ -27,7 +27,7 @@ sub sql
 	return $cluster->node($leader)->safe_psql('postgres', "SET search_path = app, public; $_[0]");
 }
 
-# A row that the follower lacks shows in the comparison, or stops it at the next change of that row.
+# A row that the follower does not have shows in the comparison, or stops it at the next change of that row.
 sql(<<"END");
 CREATE SCHEMA app;
 CREATE TYPE mood AS ENUM ('fine');

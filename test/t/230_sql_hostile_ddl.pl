@@ -131,7 +131,7 @@ is( by_alice(
 	'a function within other DDL tries to drop a capture trigger');
 same('the capture triggers');
 
-# --- names that other nodes lack ---
+# --- names that other nodes do not have ---
 
 is( run('CREATE TEMP TABLE scratch (id int)',
 		'CREATE SCHEMA mixed CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice'

@@ -250,7 +250,7 @@ like(
 	'constraints hold for a composite type that was altered');
 both_say('fast defaults survive', 'SELECT (f.p).y, (q).y FROM fast f, faster', 'fast faster');
 run('ALTER TYPE nest ADD ATTRIBUTE late int');
-both_say('a constant lacks a new field', 'SELECT n FROM constant', qr/,\)$/);
+both_say('a constant does not have a new field', 'SELECT n FROM constant', qr/,\)$/);
 is(RaftCatalogs::difference($cluster),          '', 'the catalogs are equal');
 is(sql($_, 'SELECT repairs FROM pg_stat_raft'), 0,  "$_ has needed no repair")
   foreach $cluster->names;

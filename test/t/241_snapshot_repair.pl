@@ -136,7 +136,7 @@ $cluster->define(
 $cluster->client($leader)->query(q{SELECT raft_propose('fails'::text)}) foreach 1 .. 3;
 ok($cluster->wait_same_state, 'commands fail on both nodes');
 run_on($other, 'DELETE FROM raft.failures');
-repair('a follower that lacks the failures of commands is repaired');
+repair('a follower that does not have the failures of commands is repaired');
 is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
 	'3 3', "a snapshot brings the source's rows of raft.failures");
 is(error_of($leader, q{SELECT raft_propose('fails'::text)})->{M},

@@ -62,12 +62,12 @@ $cluster->catch_up;
 my $count = 'SELECT count(*) FROM item';
 
 is(repair('a', 'nobody') . $cluster->wait_leader,
-	'42704a', 'a leader does not hand over for a repair from an unknown source');
+	'42704a', 'a leader does not transfer the leadership for a repair from an unknown source');
 my $stop = RaftInjection->new($cluster, 'a');
 $stop->set('snapshot_copied', 'wait');
 my $repair = begin_repair('a');
 $stop->wait_reached('snapshot_copied');
-isnt($cluster->wait_leader, 'a', 'a leader hands over before it is repaired')
+isnt($cluster->wait_leader, 'a', 'a leader transfers the leadership before it is repaired')
   and ok(
 	$cluster->on_leader(q{INSERT INTO note VALUES ('meanwhile')}, qw(b c)),
 	'the group takes writes while its former leader is repaired');

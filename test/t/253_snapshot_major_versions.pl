@@ -71,7 +71,7 @@ like(refusal($newer, $repair),
 	$other_ddl, 'a node that has missed DDL takes no snapshot from another major version');
 $cluster->locally($newer, 'DELETE FROM trouble');
 
-# A leader that failed three times would hand over to the node that has applied the command.
+# A leader that failed three times would transfer the leadership to the node that has applied the command.
 my $on_leader = RaftInjection->new($cluster, $leader);
 $on_leader->set('no_retry', 'on');
 my $skipped = stop_appliers($leader, $other);
@@ -95,7 +95,7 @@ $cluster->secretly($newer, 'ALTER TABLE trouble RENAME TO hidden');
 like(
 	refusal($newer, $repair),
 	qr/^42P01 .*"public.trouble" of the source does not exist on this node/,
-	'a node that lacks a table takes no snapshot from another major version');
+	'a node that does not have a table takes no snapshot from another major version');
 $cluster->secretly($newer, 'ALTER TABLE hidden RENAME TO trouble');
 
 # --- DDL and REFRESH ---

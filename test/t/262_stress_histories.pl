@@ -78,7 +78,7 @@ sub apply_twice
 	return $history->check('applied-twice');
 }
 
-# A follower lacks a row that the leader deletes.  After its repair, all nodes hold the same again.
+# A follower does not have a row that the leader deletes.  After its repair, all nodes hold the same again.
 sub lose_row
 {
 	my ($follower) = @_;
@@ -102,7 +102,7 @@ $cluster->locally($follower, 'DELETE FROM sql_registers');
 like(
 	lose_row($follower),
 	qr/^Raft node "$follower" is stuck/,
-	'the check for repairs finds a follower that has lacked a row');
+	'the check for repairs finds a follower that has did not have a row');
 $leader = $cluster->wait_leader;
 like(
 	read_stale(

@@ -37,7 +37,7 @@ END
 final lx 11
 present 1
 END
-	[ 'a part of a transaction', qr/^torn: ly lacks 12/ => <<'END' ],
+	[ 'a part of a transaction', qr/^torn: ly is missing 12/ => <<'END' ],
 1 rc unknown 10 20 s1 a:lx:11 a:ly:12
 final lx 11
 present 1

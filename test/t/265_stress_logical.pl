@@ -1,6 +1,6 @@
 # Change data capture in both directions goes on through a repair and a replacement, each after a
 # partition.  These are two rounds of the torture, with features that the short form of 261_stress_torture
-# lacks.  "make torture" mixes all of them.
+# does not have.  "make torture" mixes all of them.
 
 use strict;
 use warnings;

@@ -263,7 +263,7 @@ foreach
 	sql($leader, $own);
 	replicates(
 		qq{$part; DROP ROLE "r old"; CREATE ROLE "r old" IN ROLE "r owners"; SET ROLE "r old";
-		  CREATE TABLE anew (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
+		  CREATE TABLE again (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
 		"a role is dropped and created again in one transaction, after $part");
 	is($cluster->differences($leader),
 		'', 'all nodes have the same catalogs and large objects after a role was created again');
@@ -334,7 +334,7 @@ like(
 sql($follower, qq{$local CREATE ROLE "r had" SUPERUSER IN ROLE pg_write_server_files;
 	ALTER ROLE "r had" SET jit = off; CREATE ROLE taken LOGIN; DROP ROLE "r three"});
 replicates(q{CREATE ROLE "r had"; ALTER ROLE "r three" LOGIN},
-	'a role that a follower has already, or lacks, becomes like the leader\'s');
+	'a role that a follower has already, or does not have, becomes like the leader\'s');
 sql($leader, 'GRANT pg_monitor TO "r three"');
 catch_up();
 sql($follower, qq{$local DROP ROLE "r three"});

@@ -145,7 +145,7 @@ becomes('the maintenance worker does its tasks after the applier was replaced',
 	$follower, "SELECT ($analyzed) ~ 'plain' AND ($workers) = 0", 't');
 is(on($follower, $analyzed), 'plain', 'an applier that replaces another analyzes nothing unasked');
 $cluster->node($follower)->restart;
-becomes('a node that starts makes the statistics that it lacks', $follower, $analyzed, $all);
+becomes('a node that starts makes the statistics that it does not have', $follower, $analyzed, $all);
 is( on( $follower,
 		q{SELECT n_mod_since_analyze >= 10 AND n_dead_tup = 10 FROM pg_stat_user_tables WHERE relname = 'counted'}
 	),

@@ -327,23 +327,23 @@ lead('b');
 check_definer('b');
 lead('a');
 
-# --- what a member lacks ---
+# --- what a member does not have ---
 
 put([ 'a', 'b' ], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'SELECT 1;');
 like(
 	run('CREATE EXTENSION rare'),
 	qr/^55000 .*"rare" is not available .* Install version "1" of .* node "c"\.$/,
-	'CREATE EXTENSION is refused if a member lacks the files');
+	'CREATE EXTENSION is refused if a member does not have the files');
 put(['a'], 'tiny--3--4.sql' => 'SELECT 1;');
 like(
 	run("ALTER EXTENSION tiny UPDATE TO '4'"),
-	qr/^55000 .*"[bc]" lacks the files of version "4"/,
-	"an extension's update is refused if a member lacks its script");
+	qr/^55000 .*"[bc]" does not have the files of version "4"/,
+	"an extension's update is refused if a member does not have its script");
 unlink glob "$installed{b}{libraries}/hstore.*";
 like(
 	run('CREATE EXTENSION hstore'),
-	qr/^55000 .*"b" lacks library "hstore"/,
-	'CREATE EXTENSION is refused if a member lacks the library');
+	qr/^55000 .*"b" does not have library "hstore"/,
+	'CREATE EXTENSION is refused if a member does not have the library');
 like(
 	run('CREATE EXTENSION pg_stat_statements'),
 	qr/^55000 .* Add "pg_stat_statements" to "shared_preload_libraries" on node "[bc]"/,
@@ -355,12 +355,12 @@ $cluster->node('c')->start;
 like(
 	extension('rare'),
 	qr/^1 public \w+$/,
-	'a member gets an extension although it lacks the script');
+	'a member gets an extension although it does not have the script');
 is( $cluster->value(
 		'a', q{SELECT node FROM raft_check() WHERE problem = 'extension files' AND object ~ 'rare'}
 	),
 	'c',
-	'raft_check() reports a member that lacks the files of an extension');
+	'raft_check() reports a member that does not have the files of an extension');
 
 # --- raft_pg itself ---
 

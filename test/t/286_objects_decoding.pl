@@ -411,7 +411,7 @@ foreach my $case (
 	is( on_followers(
 			"BEGIN; DELETE FROM rekeyed WHERE id = 1; UPDATE rekeyed SET id = 3; $change; COMMIT"),
 		"BEGIN\ntable public.rekeyed: TRUNCATE: (no-flags)\ntable public.rekeyed: INSERT: id[integer]:3",
-		"a table is replaced if its deletions would lack keys after $change");
+		"a table is replaced if its deletions would not have keys after $change");
 }
 both('ALTER TABLE rekeyed ADD PRIMARY KEY (id)', 'app');
 same(

@@ -98,7 +98,7 @@ $cluster->execute('plain',
 		'CREATE SUBSCRIPTION mirror CONNECTION $$'
 	  . $cluster->node('b')->connstr('postgres')
 	  . '$$ PUBLICATION everything');
-keeps_up('the slot of an unlisted role works on its node');
+keeps_up('the slot of a role that is no replication role works on its node');
 $cluster->becomes(
 	['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
 	't',       "a subscriber ends its first copy from a node's own slot");

@@ -175,7 +175,7 @@ foreach (
 	[   'a key moves to a new column with the name of the old one', $keyed,
 		'DELETE FROM k WHERE id = 1; ALTER TABLE k DROP id, ADD id int; UPDATE k SET id = n + 1;
 		 ALTER TABLE k ADD PRIMARY KEY (id)', '(1,2) (3,4)' ],
-	[   'the index of a key is built anew',
+	[   'the index of a key is built again',
 		$keyed, 'UPDATE k SET id = 9 WHERE id = 1; REINDEX TABLE k; DELETE FROM k WHERE id = 2',
 		'(3,3) (9,1)' ],
 	[   'a key gets another type without a rewrite',

@@ -126,7 +126,7 @@ $cluster->becomes(\@followers, $by_slug, 1,
 unlike(
 	log_of($followers[0]),
 	qr/is invalid on this node/,
-	"no index becomes invalid on a follower for lack of the writer's search path");
+	"no index becomes invalid on a follower without the writer's search path");
 
 is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
 		  CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
@@ -405,7 +405,7 @@ is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)'
 		'DROP INDEX CONCURRENTLY words_gone',
 		'UPDATE keyless SET a = 0 WHERE id = 1'),
 	'',
-	'the leader executes DDL that needs or drops indexes which followers lack');
+	'the leader executes DDL that needs or drops indexes which followers do not have');
 
 # Logical decoding of the UPDATE needs the table's keys.
 my $unbuilt =

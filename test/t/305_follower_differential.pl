@@ -297,7 +297,7 @@ if ($ENV{RAFT_LONG})
 			'follower', q{CREATE INDEX i ON t (id) WHERE id > 1;
 			UPDATE pg_index SET indpred = NULL WHERE indexrelid = 'i'::regclass}),
 		qr/^indexes: .*rows without their entries: 1/s,
-		'the fuzzer finds an index that lacks a row');
+		'the fuzzer finds an index that does not have a row');
 	like(
 		sabotage('plain', q{SELECT nextval('q')}, q{SELECT nextval('q') IS NULL}),
 		qr/^sequences: a position differs from the plain/,

@@ -205,7 +205,7 @@ like(run('CREATE INDEX CONCURRENTLY late_label ON late (label(at))'),
 	qr/^42704/, 'a concurrent build fails without the setting that its function needs');
 must(q{SET timezone = 10; SET app.label = 'v'}, 'REINDEX INDEX late_label');
 keys_are('late_label', '10v',
-	'followers get the settings of the REINDEX that mends an invalid index');
+	'followers get the settings of the REINDEX that fixes an invalid index');
 
 # It takes followers too long, so they leave the index to their builders.
 must(

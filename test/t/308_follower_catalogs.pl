@@ -159,7 +159,7 @@ my $sound = q{SELECT count(bt_index_check(indexrelid, true)) FROM pg_index
 $before = file_of('item_code_key');
 lead('ALTER TABLE item ALTER code TYPE varchar(9)');
 is(file_of('item_code_key'),
-	$before, 'an index that is created anew takes over the file of the old one');
+	$before, 'an index that is created again takes over the file of the old one');
 
 $before = file_of('item');
 foreach ('VACUUM FULL item', 'CLUSTER item USING item_pkey', 'REINDEX TABLE item')

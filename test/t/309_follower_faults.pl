@@ -151,9 +151,9 @@ foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0, 2, 4 ])
 $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE late LOCATION ''})
   foreach $cluster->others($follower);
 run('CREATE TABLE late () TABLESPACE late');
-stops('42704', 'a follower stops if it lacks a tablespace');
+stops('42704', 'a follower stops if it does not have a tablespace');
 on_follower(q{CREATE TABLESPACE late LOCATION ''});
-same('a follower continues when the tablespace that it lacks is created');
+same('a follower continues when the tablespace that it does not have is created');
 
 like(
 	($cluster->node($_)->psql('postgres', 'SET raft_pg.local_writes = on; CREATE TABLE own ()'))[2],

@@ -313,7 +313,7 @@ my $found = q{SET LOCAL enable_seqscan = off;
 
 SKIP:
 {
-	skip 'this server lacks ICU', 1
+	skip 'this server does not have ICU', 1
 	  if errors_on($leader, q{CREATE COLLATION words (provider = icu, locale = 'en')});
 	lead(
 		q{CREATE TABLE account (name text COLLATE words PRIMARY KEY, note text) WITH (fillfactor = 50);
@@ -377,7 +377,7 @@ SKIP:
 
 	RaftManual::perform($cluster, 'Upgrade the C library or ICU');
 	$cluster->becomes([$leader], $findings, '',
-		"the manual's steps mend indexes and versions on all nodes");
+		"the manual's steps fix indexes and versions on all nodes");
 	is($cluster->value($_, $found =~ s/account/word/gr =~ s/note/name/r),
 		199, "the index of $_ finds all rows again")
 	  foreach $cluster->names;

@@ -59,7 +59,7 @@ sub waits_for_follower
 # --- the new key is built beside the old one ---
 
 ok(waits_for_follower('CREATE UNIQUE INDEX CONCURRENTLY account_b ON account (b)'),
-	'CREATE UNIQUE INDEX waits while a follower lacks the index');
+	'CREATE UNIQUE INDEX waits while a follower does not have the index');
 is($writer->query('BEGIN; LOCK account; UPDATE account SET n = 1 WHERE a = 1; COMMIT')->{error},
 	undef, "a session that waits for the followers' indexes holds no lock");
 $holder->value('COMMIT');

@@ -1,5 +1,5 @@
 # Index workers insert the entries of costly indexes on followers.  Whatever happens to one, no index
-# lacks a row, and a bad index costs only itself.
+# does not have a row, and a bad index costs only itself.
 # Corrupts indexes.
 
 use strict;
@@ -125,13 +125,13 @@ cmp_ok(
 	on_follower('SELECT count(*) FROM item'),
 	'<',
 	$joe->value('SELECT count(*) FROM item'),
-	'a row is invisible while it lacks an index entry');
+	'a row is invisible while it does not have an index entry');
 
 # --- when they fail ---
 
 kill 'TERM', $pid;
 $inject->clear('index_worker_inserting');
-is_complete('item', 'no index lacks the row of a terminated worker');
+is_complete('item', 'no index does not have the row of a terminated worker');
 warm_up();
 is( count_indexed(q{item WHERE item(i) = 'joe north'}),
 	$joe->value('SELECT count(*) FROM item'),

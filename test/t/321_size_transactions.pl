@@ -195,6 +195,6 @@ like(
 	$cluster->on_leader('INSERT INTO small VALUES (-1)');
 }
 is(on_all('SELECT oldest_chunk FROM raft.applied'),
-	alike(0), 'the chunks of a COMMIT that fails for lack of room are released');
+	alike(0), 'the chunks of a COMMIT that fails with too little room are released');
 
 done_testing();

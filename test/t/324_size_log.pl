@@ -221,6 +221,6 @@ $cluster->set_names($one);
 $cluster->on_leader('INSERT INTO other VALUES (NULL)');
 is(run($one, 'SELECT count(*) FROM other'),
 	$rows + 1, 'a node whose log has yet to reach its snapshot can continue alone');
-arrives(0, 'a node that continues alone lacks the open transaction');
+arrives(0, 'a node that continues alone does not have the open transaction');
 
 done_testing();

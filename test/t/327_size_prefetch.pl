@@ -134,7 +134,7 @@ my @plain = qw(automatic disabled deleted hot moved entries chunked streamed toa
   locked damaged events);
 my $some = 'id % 700 = 0';
 
-# After these rows, b has decided anew whether to prefetch.
+# After these rows, b has decided again whether to prefetch.
 my $window = 'INSERT INTO other SELECT generate_series(1, 300)';
 
 $cluster->start;

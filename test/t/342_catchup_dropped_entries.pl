@@ -40,7 +40,7 @@ foreach my $name ($leader, $other)
 		$size, "the log of $name has not grown");
 }
 cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
-	'>', 20, 'the entries that an absent member lacks are dropped');
+	'>', 20, 'the entries that an absent member does not have are dropped');
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'a member whose entries were dropped gets the state of the others');
@@ -58,7 +58,7 @@ $stop->set('iteration', 'wait');
 $stop->wait_reached('iteration');
 ok($cluster->propose($leader, 'not in its log'), 'a command does not reach the log of a member');
 is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error},
-	undef, 'a member gets a snapshot with a command that its log lacks');
+	undef, 'a member gets a snapshot with a command that its log does not have');
 $stop->clear('iteration');
 ok($cluster->wait_same_state, 'a member follows after a snapshot that is ahead of its log');
 

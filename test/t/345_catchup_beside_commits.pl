@@ -39,7 +39,7 @@ $cluster->node($old)->safe_psql(
 
 # --- a leader is repaired ---
 
-# It would hand over first if another member could lead.
+# It would transfer the leadership first if another member could lead.
 $cluster->on_leader("SELECT raft_alter_node('$_', kind => 'learner')") foreach @others;
 $stop->set('snapshot_taken', 'wait');
 my $open = $cluster->client($old);

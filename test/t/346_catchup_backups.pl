@@ -205,7 +205,7 @@ $cluster->wait_until('the server to miss the database',
 refuses_server_backups('while a database of the group is missing');
 $cluster->halt(@sources);
 $node->restart;
-is_refused('without a leader, a server knows from its own rows that it lacks a database',
+is_refused('without a leader, a server knows from its own rows that it does not have a database',
 	'pg_dumpall');
 $cluster->start_again($_) foreach @sources;
 $cluster->in_database(postgres => sub { $cluster->on_leader('DROP DATABASE twin WITH (FORCE)') });

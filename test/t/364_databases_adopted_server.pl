@@ -65,7 +65,7 @@ fill(
 	});
 my $verifier = q{SELECT rolpassword FROM pg_authid WHERE rolname = 'shop'};
 my %verifier = map { $_ => run($_, $verifier) } qw(b c);
-ok(stays_out('c', 'database "second"'), 'a server with another database founds no group unasked');
+ok(stays_out('c', 'database "second"'), 'a server with another database bootstraps no group unasked');
 like(insert('c', 0),
 	qr/^25006/, 'a server with another database takes no writes before raft_start()');
 like(
@@ -142,7 +142,7 @@ like(
 is(run('b', q{SELECT count(*) FROM raft_check() WHERE problem = 'local database'}, $_),
 	0, "raft_check() in $_ does not call the databases of an upgraded server local")
   foreach qw(postgres second);
-perform('Upgrade to another major version', 'that node' => 'b');
+perform('Upgrade to another major version', 'that server' => 'b');
 foreach my $dbname (qw(postgres second))
 {
 	$node->poll_query_until($dbname, q{SELECT label ~ '^aligned' FROM pg_seclabel}) or die;

@@ -1,7 +1,7 @@
 # A DROP DATABASE that takes long holds up no other database, and one that follows an interrupted
 # CREATE DATABASE succeeds.  A stopped checkpointer stands in for a long checkpoint.
 #
-# The long form also waits for the time after which a leader would hand over.
+# The long form also waits for the time after which a leader would transfer the leadership.
 
 use strict;
 use warnings;
@@ -56,7 +56,7 @@ if ($ENV{RAFT_LONG})
 	kill 'CONT', $checkpointer{ $followers[0] };
 	sleep 25;
 	is($cluster->wait_leader, $leader,
-		'a leader that is slow to drop a database does not hand over');
+		'a leader that is slow to drop a database does not transfer the leadership');
 }
 kill 'CONT', $checkpointer{$leader};
 is(RaftDatabases::describe($dropping->answer),

@@ -220,7 +220,7 @@ is($cluster->settle, 'shop wiki',
 $cluster->write_row($survivor, 'shop');
 is($cluster->rows($survivor, 'shop'), 301, 'a recovered database has its rows, and takes writes');
 
-# --- one database begins anew ---
+# --- one database begins again ---
 
 run($survivor, 'SELECT raft_leave()',                           'shop');
 run($survivor, 'CREATE EXTENSION raft_pg; SELECT raft_start()', 'shop');

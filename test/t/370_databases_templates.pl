@@ -332,7 +332,7 @@ $copier = $cluster->client($leader, user => 'owner', options => '-c raft_pg.wait
 like(
 	RaftDatabases::describe($copier->query('CREATE DATABASE indexed TEMPLATE model')),
 	qr/^40001.*not complete/,
-	'a template is not copied while its leader lacks an index');
+	'a template is not copied while its leader does not have an index');
 unlink gates(1);
 is(owner('CREATE DATABASE indexed TEMPLATE model'),
 	'ok', "CREATE DATABASE waits until the leader has built the template's index")

@@ -85,10 +85,10 @@ cmp_ok(logged('became leader') - $elections,
 # --- a failover ---
 
 $cluster->settle;
-my $transfers = logged('hands leadership over');
+my $transfers = logged('transfers the leadership to');
 $cluster->halt($leader);
 $cluster->settle($one, $two);
-cmp_ok(logged('hands leadership over') - $transfers,
+cmp_ok(logged('transfers the leadership to') - $transfers,
 	'<', 8, 'the databases elect their leaders on the server that leads the main one');
 
 # --- a server that returns ---

@@ -187,7 +187,7 @@ like($other->start('stream', now()) . $other->{error}{H},
 	qr/^42501.*replication_roles/, "another role cannot read the group's slot");
 like(outcome($other, q{SELECT pg_replication_slot_advance('stream', pg_current_wal_lsn())}),
 	qr/^42501/, "another role cannot advance the group's slot");
-like($consumer->start('own'), qr/^55000/, "a listed role cannot read a node's own slot");
+like($consumer->start('own'), qr/^55000/, "a replication role cannot read a node's own slot");
 like($cluster->outcome($leader, "SELECT $_", user => 'reader'), qr/^42501/, "$_ needs REPLICATION")
   foreach q{pg_logical_slot_peek_changes('polled', NULL, NULL)},
   q{pg_drop_replication_slot('polled')},
@@ -199,7 +199,7 @@ is( cdc(
 		q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn BETWEEN 1 AND 1e8
 		FROM pg_replication_slots WHERE slot_name = 'own'}),
 	't',
-	"a listed role sees the lag of a node's own slot in bytes");
+	"a replication role sees the lag of a node's own slot in bytes");
 is( ids(map { @$_ } @{
 			$other->query(q{SELECT data FROM pg_logical_slot_get_changes('own', NULL, NULL)})
 			  ->{rows} }),
@@ -303,7 +303,7 @@ is( ids(changes(peek => 'polled', q{NULL, NULL, 'only-local', '1'})),
 my $notes = cdc($count);
 is( ids(grep { /^(?!table public.item|message)/ } changes(peek => $_)),
 	"@{[$copied{$_} + 1 .. $notes]}",
-	"a node that was away has exactly the rows that the $_ snapshot lacks"
+	"a node that was away has exactly the rows that the $_ snapshot does not have"
 ) foreach sort keys %copied;
 
 # --- advancing and dropping ---

@@ -26,7 +26,7 @@ $cluster->check_finds('', "raft_check() does not object to the group's slots");
 like($cluster->in_main($leader, $drop), qr/^55000/, 'a slot is not dropped from another database');
 like($cluster->outcome($first, $drop),  qr/^25006/, 'a running follower does not drop its slot');
 
-# --- a node that lacks changes ---
+# --- a node that does not have changes ---
 
 $cluster->execute($first, $_) foreach 'SELECT raft_stop()', $drop;
 $cluster->slots_become([$first], '', 'a stopped node can drop its own slot');
@@ -38,23 +38,23 @@ $cluster->check_finds("$first unserved slot live It has not created.*",
 $open->close;
 $cluster->settle;
 $cluster->check_finds(
-	"$first unserved slot live It lacks changes.*",
-	'raft_check() reports the node that lacks changes');
+	"$first unserved slot live It does not have changes.*",
+	'raft_check() reports the node that does not have changes');
 $cluster->insert(101 .. 200);
 
 # It keeps the leadership for at least ten election timeouts.
 $cluster->lead($first);
 like(
 	$cluster->changes(peek => 'live'),
-	qr/^55000: this node lacks changes/,
-	'a leader that lacks changes raises an error instead of skipping them');
+	qr/^55000: this node does not have changes/,
+	'a leader that does not have changes raises an error instead of skipping them');
 my $consumer = RaftConsumer->new($cluster, $second);
 $consumer->start('live');
 like(($consumer->read_until('0/1'))[0], qr/^55000/, 'a stream gets that error before any change');
 $consumer->close;
 
 $cluster->configure([$first], election_timeout => '500ms');    # to save time
-$cluster->eventually('a leader that cannot serve a slot hands over all its groups by itself',
+$cluster->eventually('a leader that cannot serve a slot transfers the leadership all its groups by itself',
 	sub { ($cluster->is_settled(@all) || $first) ne $first });
 $cluster->configure([$first], election_timeout => '3s');
 is( $cluster->changes(get => 'live'),
@@ -65,7 +65,7 @@ $cluster->create_slot('dead');
 $cluster->insert(201);
 $cluster->lead($first);
 is($cluster->changes(get => 'live'),
-	'201', 'a node serves a slot again once the consumer has passed what it lacks');
+	'201', 'a node serves a slot again once the consumer has passed what it does not have');
 
 # --- max_slot_wal_keep_size ---
 
@@ -102,7 +102,7 @@ $http->becomes(sub { $http->samples($second, 'slot_|"check"') },
 	qr/^raft_pg_refresh\S+ \S+$/, "/metrics ignores a follower's slots");
 
 exceed_limit($second);
-$cluster->check_finds("$second unserved slot dead It lacks changes.*",
+$cluster->check_finds("$second unserved slot dead It does not have changes.*",
 	'a slot that exceeds max_slot_wal_keep_size only on a follower is not lost');
 exceed_limit($first);
 $cluster->slots_become(
@@ -183,7 +183,7 @@ $cluster->insert(204);
 is($cluster->changes(get => 'live'),
 	'204', 'a recovered group can use the name of a lost slot again');
 
-# The node lacks its slot, as after pg_upgrade.  Its next term begins with an entry.
+# The node does not have its slot, as after pg_upgrade.  Its next term begins with an entry.
 $cluster->execute($leader, $_) foreach 'SELECT raft_stop()', $drop, 'SELECT raft_start()';
 $cluster->settle;
 is($cluster->changes(get => 'live'), '',

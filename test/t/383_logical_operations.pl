@@ -24,9 +24,9 @@ sub serves_later
 {
 	my ($name, $what) = @_;
 
-	$cluster->check_finds("$name unserved slot live It lacks changes.*",
-		"$what lacks the earlier changes");
-	is($cluster->changes(get => 'live'), $last, "the leader has what $what lacks");
+	$cluster->check_finds("$name unserved slot live It does not have changes.*",
+		"$what does not have the earlier changes");
+	is($cluster->changes(get => 'live'), $last, "the leader has what $what does not have");
 	$cluster->check_finds('', "$what is no longer reported when the consumer has caught up");
 	$cluster->insert(++$last);
 	$cluster->lead($name);
@@ -100,10 +100,10 @@ foreach my $setting (@plugin_settings)
 
 	$session->run("ALTER SYSTEM SET $setting = '/nowhere'", 'SELECT pg_reload_conf()');
 	$cluster->check_finds("$second unserved slot live The output plugin.*",
-		"raft_check() reports a node whose $setting lacks the plugin");
+		"raft_check() reports a node whose $setting does not have the plugin");
 	$session->run("ALTER SYSTEM RESET $setting", 'SELECT pg_reload_conf()');
 	$session->close;
-	$cluster->check_finds('', "the finding ends when $setting is mended");
+	$cluster->check_finds('', "the finding ends when $setting is fixed");
 }
 
 # --- replacing nodes ---
@@ -117,7 +117,7 @@ $cluster->check_finds(
 	'raft_check() reports a node with a lower wal_level');
 $cluster->node($second)->append_conf('postgresql.conf', 'wal_level = logical');
 $cluster->node($second)->restart;
-$cluster->check_finds("$second unserved slot live It lacks.*",
+$cluster->check_finds("$second unserved slot live It does not have.*",
 	'a node gets its slot after a restart with wal_level = logical');
 $cluster->configure([$second], priority => 200);
 $cluster->halt($first);

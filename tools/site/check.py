@@ -22,6 +22,12 @@ INDEX = "search/search_index.json"
 SEARCHES = {
     "no leader": "doc/tasks/troubleshooting.html",
     "disk full": "doc/tasks/troubleshooting.html",
+    "PITR": "doc/tasks/backup-restore.html",
+    "split brain": "doc/faq.html",
+    "switchover": "doc/tasks/operations.html",
+    "rolling restart": "doc/tasks/rolling-restart.html",
+    "replica lag": "doc/tasks/monitoring.html",
+    "status": "doc/tasks/monitoring.html",
     "Debezium": "doc/tasks/logical-decoding.html",
 }
 
@@ -154,14 +160,23 @@ def check_pages():
 
 
 def check_searches():
-    """Searches the real index, and then one that lacks a word."""
+    """Searches the real index, and then one that does not have a word."""
     tab.set_viewport_size(WIDE)
     for words, wanted in SEARCHES.items():
         found = search(words)
         report(wanted in found, f'"{words}" finds {wanted} among {found}')
         tab.screenshot(path=f"{SITE}-screenshots/search-{words.replace(' ', '-')}.png")
     plant(INDEX, "Debezium", "Nothing")
-    report(SEARCHES["Debezium"] not in search("Debezium"), "a word that the index lacks is not found")
+    report(SEARCHES["Debezium"] not in search("Debezium"), "a word that the index does not have is not found")
+
+
+def check_first_page():
+    """No block of code in README.md may need scrolling on a wide screen."""
+    tab.set_viewport_size(WIDE)
+    tab.goto(base + "index.html")
+    cut = tab.locator("article pre > code").evaluate_all(
+        "all => all.filter(code => code.scrollWidth > code.clientWidth).map(code => code.textContent)")
+    report(not cut, f"the first page cuts off none of its code {cut}")
 
 
 def take_screenshots():
@@ -190,7 +205,8 @@ with sync_playwright() as playwright:
     context.on("request", lambda request: requests.append(request.url))
     tab = context.new_page()
     check_searches()
-    # Each page prepares its search anew, which takes most of the time unless the index is empty.
+    check_first_page()
+    # Each page prepares its search again, which takes most of the time unless the index is empty.
     plant(INDEX, '"docs":.*', '"docs":[]}')
     take_screenshots()
     check_pages()

@@ -24,7 +24,7 @@ COPY doc/examples/docker/raft-entrypoint.sh /usr/local/bin/
 ENV PGDATA=/var/lib/postgresql/$PG_MAJOR/docker
 VOLUME /var/lib/postgresql
 
-# A fast shutdown, in which a leader hands over.  SIGTERM would wait for all clients to leave.
+# A fast shutdown, in which a leader switches over.  SIGTERM would wait for all clients to leave.
 STOPSIGNAL SIGINT
 
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["raft-entrypoint.sh", "health", "4"]

@@ -7,7 +7,7 @@
 #
 # The check fails after so many seconds, by default 4.  Give it less than its caller waits.
 #
-# This script never decides whether to found a group or to join one: the server does, from its
+# This script never decides whether to bootstrap a group or to join one: the server does, from its
 # settings.  So the init scripts cannot run on the temporary server, as they do in the official
 # image.  They run on the leader, and the comment on the role "raft" records how far they are.  Roles
 # are replicated, so a server that joins later gets the group's comment in place of its own.

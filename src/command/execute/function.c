@@ -121,7 +121,7 @@ raft_call_prepare(const char *function)
 	Oid			oid = lookup_function(function);
 	HeapTuple	tuple = raft_catalog_cached(PROCOID, oid, "function");
 
-	/* Another function may have got the name since raft_set_apply() has checked it. */
+	/* Check again, since another function may have got the name after raft_set_apply() checked it. */
 	raft_check_apply_function((Form_pg_proc) GETSTRUCT(tuple));
 
 	/*

@@ -40,7 +40,8 @@ extern void raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEn
 
 /*
  * Releases the session-level advisory locks that a user's function has left, which even survive a
- * rollback.  Does nothing while some may be those of prepared transactions.
+ * rollback.  Does nothing while the applier holds locks on behalf of prepared transactions, because some of those
+ * may be advisory locks too.
  */
 extern void raft_release_advisory_locks(void);
 

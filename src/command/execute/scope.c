@@ -9,10 +9,10 @@
  * error of the command, on every node.  So is DDL, for which each node would choose other OIDs.
  *
  * The hooks in hooks.c call us for everything that a command does, including triggers and the
- * actions of foreign keys.  A partition counts as named if one of its ancestors is, whereas a
- * table that merely inherits from a named table must be named itself.  A row lock, such as a
- * foreign key takes on the referenced row, does not count as a write, because whether a foreign
- * key's check takes that lock depends on the version of PostgreSQL.
+ * actions of foreign keys.  We consider a partition named if one of its ancestors is, whereas a table that merely
+ * inherits from a named table must be named itself.  A row lock, such as a foreign key takes on the referenced
+ * row, does not count as a write, because whether a foreign key's check takes that lock depends on the version of
+ * PostgreSQL.
  *
  *-------------------------------------------------------------------------
  */
@@ -211,7 +211,7 @@ find_cached(Oid relation)
 
 /*
  * Returns a copy of the cache entry that says who may write a table, computing it if necessary.
- * The result is not cached if an invalidation has arrived meanwhile, because it may be outdated
+ * The result is not cached if an invalidation has arrived while we computed it, because it may be outdated
  * already.
  */
 static KnownTable

@@ -15,9 +15,9 @@
 #include "internal.h"
 
 /*
- * Returns the room for entries after an index at which the logs agree.  If we have
- * entries after it, they either equal the leader's or will be truncated.  How much room
- * that frees need not be known before the leader's entries arrive.
+ * Returns how many bytes of entries we can take after a log index at which our log agrees with the leader's.  If
+ * we have entries after that index, they either equal the leader's or will be truncated.  We need not know how
+ * much room that frees before the leader's entries arrive.
  */
 static uint64_t
 room_behind(const RaftCore *core, RaftIndex index)
@@ -28,8 +28,8 @@ room_behind(const RaftCore *core, RaftIndex index)
 }
 
 /*
- * Acknowledges entries that are durable and agree with the leader's log.  Our own last
- * index would be wrong, because it may be left over from another term.
+ * Acknowledges the entries that are durable and agree with the leader's log.  We must not report our own last
+ * index, because the end of our log may be left over from another term.
  */
 static void
 send_ack(RaftCore *core, uint64_t round)
@@ -88,7 +88,7 @@ bytes_from(const RaftCore *core, RaftIndex from)
 }
 
 /*
- * Returns how many of the entries fit into the host's log, and takes their room.  Our own
+ * Returns how many of the entries fit into the host's log, and subtracts their size from the free room.  Our own
  * entries from "first" on, if any, will have been truncated.
  */
 static uint32_t
@@ -109,7 +109,7 @@ count_fitting(RaftCore *core, const RaftEntry *entries, uint32_t n_entries, Raft
 }
 
 /*
- * Returns how many of the entries can be stored.  The number of term runs is limited, and a
+ * Returns how many of the entries can be stored.  The number of term runs (see trail.c) is limited, and a
  * configuration that cannot be decoded ends the batch.  The leader sends the rest again.
  */
 static uint32_t
@@ -132,7 +132,7 @@ count_acceptable(const RaftCore *core, const RaftEntry *entries, uint32_t n_entr
 	return n_entries;
 }
 
-/* Appends a received entry.  A configuration is active from now on. */
+/* Appends a received entry to our log. If it is a configuration, that is active from now on. */
 static void
 take(RaftCore *core, const RaftEntry *entry)
 {
@@ -253,9 +253,9 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	election_defer(core, message->append.defer);
 
 	/*
-	 * Messages from the leader travel on another connection than ours to it.  So we may read the
-	 * last heartbeat of a killed leader after we have heard that our connection broke.  As long as
-	 * it accepts no new connection, we give the leader only the short timeout.
+	 * Messages from the leader travel on another connection than ours to it.  So we may read the last heartbeat of
+	 * a killed leader after we have heard that our connection broke.  As long as the leader accepts no new
+	 * connection, we keep the shortened election timer of election_leader_unreachable().
 	 */
 	if (core->event->u.receive.sender_is_down)
 		election_leader_unreachable(core);

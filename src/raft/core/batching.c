@@ -4,8 +4,8 @@
  *	  Peers that commits do not wait for get their entries in larger batches.
  *
  * An append costs its receiver a flush and several wake-ups, however small it is.  But a commit
- * needs only the fastest peers.  So one that was too late for the last commit is batched: once it
- * has been sent everything, it gets nothing more for settings.batch_delay.
+ * needs only the fastest peers.  So a peer that was too late for the last commit is batched: once it has been sent
+ * everything, it gets nothing more for settings.batch_delay.
  *
  *	fast peer		1  2  3  4  5  6  7  8  9
  *	batched peer	1           2-5         6-9
@@ -19,8 +19,8 @@
 #include "internal.h"
 
 /*
- * RaftMemberValue: how far a member that could lead has our log.  If a witness counted, the only
- * other node with data might be batched, and could not take over at once.
+ * A RaftMemberValue callback: the log index up to which a member that could lead has our log.  We leave out
+ * witnesses.  Otherwise the only other node with data might be batched, and could not take over at once.
  */
 static uint64_t
 match_of_candidate(const RaftCore *core, RaftNodeId id)
@@ -33,7 +33,7 @@ match_of_candidate(const RaftCore *core, RaftNodeId id)
 	return progress->lost || (progress->flags & RAFT_MEMBER_WITNESS) != 0 ? 0 : progress->match;
 }
 
-/* The commit index has advanced: batches the peers without which it has done so. */
+/* Called when the commit index has advanced. Marks the peers that this commit did not need as batched. */
 void
 batching_choose(RaftCore *core)
 {
@@ -43,7 +43,7 @@ batching_choose(RaftCore *core)
 		core->progress[i].batched = core->progress[i].match < reached;
 }
 
-/* The next commit, or the next leader, may need any peer. */
+/* Ends batching for all peers, because the next commit, or the next leader, may need any of them. */
 void
 batching_reset(RaftCore *core)
 {
@@ -51,7 +51,10 @@ batching_reset(RaftCore *core)
 		core->progress[i].batched = false;
 }
 
-/* A client of this peer waits until it has applied something, and others are likely to follow. */
+/*
+ * Exempts this peer from batching for a while, because one of its clients is waiting for it to apply an entry, and
+ * more such clients are likely to follow.
+ */
 void
 batching_note_client(const RaftCore *core, RaftProgress *progress)
 {

@@ -33,9 +33,9 @@ is_legal(const RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 }
 
 /*
- * Resets the grants that no longer count.  Votes count for the whole term.  Pre-votes,
- * which are not binding, count until a leader is heard.  Otherwise no campaign could succeed
- * if answers took longer than a timeout.
+ * Forgets the votes and pre-votes that are no longer valid after a change of role.  Votes remain valid for the
+ * whole term.  Pre-votes, which are not binding, remain valid until we hear from a leader.  Otherwise no campaign
+ * could succeed if answers took longer than a timeout.
  */
 static void
 campaign(RaftCore *core, RaftRole from)

@@ -18,8 +18,9 @@
  * Returns the range of the random delay that is added to the election timeout.
  *
  * If the range is not much longer than an election, nodes time out together again and again, and
- * split the votes each time.  But all of it prolongs a failover, and a timeout that is long enough
- * to outlast a pause of the network does not make elections any slower.
+ * split the votes each time.  But the whole delay adds to the time of a failover.  And the range need not grow
+ * with the election timeout: a user who raises that to outlast pauses of the network does not make elections any
+ * slower.
  */
 static RaftTime
 random_range(const RaftCore *core)
@@ -60,8 +61,8 @@ election_shorten_timer(RaftCore *core)
 }
 
 /*
- * The leader says whether a healthier member could take over.  If so, that one gets the longest
- * election timeout to do it.  We do not wait longer, because it may have failed, too.
+ * Puts off our own campaign if the leader has said that a healthier member could take over.  That member gets the
+ * longest election timeout to do it.  We do not wait longer, because it may have failed, too.
  */
 void
 election_defer(RaftCore *core, bool defer)
@@ -79,8 +80,9 @@ earliest_campaign(const RaftCore *core)
 }
 
 /*
- * A candidate lacks entries of ours, so there is no use in waiting for it.  We campaign after a
- * heartbeat interval, in which it may still win without us, and later hand over.
+ * Stops waiting for a healthier member to campaign first, because a candidate is missing entries that we have, and
+ * so cannot get our vote.  We campaign after a heartbeat interval, in which it may still win without us, and
+ * transfer the leadership later.
  */
 static void
 stop_deferring(RaftCore *core)
@@ -91,7 +93,7 @@ stop_deferring(RaftCore *core)
 	core->defer_until = 0;
 }
 
-/* Returns the silence after which we give up a leader to which our connection broke. */
+/* Returns for how long the leader must be silent before we give it up, if our connection to it has broken. */
 static RaftTime
 broken_timeout(const RaftCore *core)
 {
@@ -153,21 +155,21 @@ is_among(const RaftGrants *grants, RaftNodeId id)
 	return false;
 }
 
-/* RaftMemberValue: 1 if this member would vote for us. */
+/* A RaftMemberValue callback: 1 if this member has granted our pre-vote, else 0. */
 static uint64_t
 gave_prevote(const RaftCore *core, RaftNodeId id)
 {
 	return is_among(&core->prevotes, id);
 }
 
-/* RaftMemberValue: 1 if this member has voted for us in this term. */
+/* A RaftMemberValue callback: 1 if this member has voted for us in this term, else 0. */
 static uint64_t
 gave_vote(const RaftCore *core, RaftNodeId id)
 {
 	return is_among(&core->votes, id);
 }
 
-/* Counts a grant, but only one of each voter.  Returns true if there is a quorum now. */
+/* Records a vote or pre-vote for us, at most one from each voter. Returns true if we have a quorum now. */
 static bool
 count_grant(RaftCore *core, RaftGrants *grants, RaftNodeId from)
 {
@@ -178,7 +180,7 @@ count_grant(RaftCore *core, RaftGrants *grants, RaftNodeId from)
 	return membership_quorum(core, grants == &core->votes ? gave_vote : gave_prevote) >= 1;
 }
 
-/* A voter that would have voted for us now refuses. */
+/* Forgets the pre-vote of a voter that had granted it, but now refuses. */
 static void
 withdraw_prevote(RaftCore *core, RaftNodeId from)
 {
@@ -224,7 +226,7 @@ election_campaign(RaftCore *core, const RaftMessage *invitation)
 	/* a new leader appends an entry of its term: without room for a term run, winning is useless */
 	if (!trail_can_begin_term(&core->trail))
 		return;
-	/* the same if the disk is stuck */
+	/* nor do we campaign if our disk is stuck */
 	if (core->now >= writes_stuck_at(core))
 		return;
 
@@ -257,8 +259,8 @@ election_wrote(RaftCore *core)
 }
 
 /*
- * The connection to our leader broke or was refused.  Campaign soon, unless it is heard again.
- * But keep refusing other candidates until the leader has been silent for two heartbeats,
+ * Called when the connection to our leader has broken or was refused.  We campaign soon, unless we hear from the
+ * leader again.  But we keep refusing other candidates until the leader has been silent for two heartbeats,
  * because a connection can break while the node at the other end is well.
  */
 void
@@ -283,9 +285,9 @@ yield(RaftCore *core)
 }
 
 /*
- * Our campaign was refused, because the votes are split, or because a voter still
- * believes in a leader that we have just given up.  Both may be over soon, so retry
- * early.  After a few such retries, wait for the normal timeout.
+ * Shortens the election timer after our campaign was refused.  Either the votes are split, or a voter still
+ * believes in a leader that we have just given up.  Both may be over soon, so we retry early.  After a few such
+ * retries, we wait for the normal timeout.
  */
 static void
 retry_early(RaftCore *core)
@@ -328,9 +330,9 @@ election_receive_prevote(RaftCore *core, const RaftMessage *message)
 }
 
 /*
- * The answer may come from a lower term, because the request was about the next one.  It
- * counts until a leader is heard, the term changes or the voter refuses, even if we have
- * sent more requests since.
+ * Handles the answer to a pre-vote.  It may come from a lower term, because the request was about the next one.  A
+ * grant remains valid until we hear from a leader, the term changes or the voter refuses, even if we have sent
+ * more requests since.
  */
 void
 election_receive_prevote_reply(RaftCore *core, const RaftMessage *message)
@@ -369,7 +371,10 @@ election_receive_vote(RaftCore *core, const RaftMessage *message)
 	reply_vote(core, message, RAFT_MSG_VOTE_REPLY, granted);
 }
 
-/* A vote is for the term, so it counts even if we have timed out and ask for pre-votes again. */
+/*
+ * Handles the answer to RequestVote.  A vote is for the whole term, so we count it even if we have timed out and
+ * are asking for pre-votes again.
+ */
 void
 election_receive_vote_reply(RaftCore *core, const RaftMessage *message)
 {

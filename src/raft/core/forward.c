@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * forward.c
- *	  Proposals that a follower passes to its leader, each placed at most once.
+ *	  Lets a follower pass proposals to its leader, which appends ("places") each at most once.
  *
  *		follower		FORWARD, term 5, serials 41 42 ------> leader of term 5
  *																places 41 42, remembers them
@@ -59,7 +59,7 @@ forward_send(RaftCore *core)
 		writes_send(core, &message, 0);
 }
 
-/* The leader has not placed our entries. */
+/* Handles the leader's answer that it has not appended the entries that we forwarded. */
 void
 forward_receive_refused(RaftCore *core, const RaftMessage *message)
 {
@@ -88,7 +88,10 @@ add(uint64_t *serials, const RaftMessage *message)
 	}
 }
 
-/* Moves the window up to this serial number by whole words, forgetting the oldest (RFC 6479). */
+/*
+ * Advances the window of a member's recent serial numbers so that it includes this one.  We move it by whole words
+ * of the bitmaps, forgetting the oldest numbers, as in RFC 6479.
+ */
 static void
 reach(RaftWindow *window, uint64_t serial)
 {
@@ -116,8 +119,8 @@ refuse(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
 }
 
 /*
- * Refuses entries for good: their proposers may be notified.  So no duplicate may be placed later,
- * nor any of them in another message.
+ * Refuses forwarded entries for good.  The follower may tell their proposers that they have failed, so we remember
+ * the serial numbers, and append none of these entries if they arrive again.
  */
 static void
 refuse_finally(RaftCore *core, RaftWindow *window, const RaftMessage *message)
@@ -129,12 +132,12 @@ refuse_finally(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 typedef enum Known
 {
 	NEW,
-	PLACED,						/* at least one of the entries */
-	REFUSED,					/* at least one, and none was placed */
-	FORGOTTEN					/* at least one is older than the window */
+	PLACED,						/* we have appended at least one of the entries */
+	REFUSED,					/* we have refused at least one, and appended none */
+	FORGOTTEN					/* at least one is too old for us to remember */
 } Known;
 
-/* Returns what we know about the entries of a message. */
+/* Returns whether we have seen any entry of this forwarding message before, and what we did with it. */
 static Known
 look_up(RaftWindow *window, const RaftMessage *message)
 {
@@ -156,7 +159,7 @@ look_up(RaftWindow *window, const RaftMessage *message)
 	return known;
 }
 
-/* Places the entries of a member, all or none, unless we have seen any of them before. */
+/* Appends the entries that a member has forwarded, all or none, unless we have seen any of them before. */
 static void
 take(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
@@ -177,7 +180,7 @@ take(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 	}
 }
 
-/* A member passes proposals to us, the leader of its term. */
+/* Handles the proposals that a member has forwarded to us, the leader of its term. */
 void
 forward_receive(RaftCore *core, const RaftMessage *message)
 {

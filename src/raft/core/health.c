@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * health.c
- *	  Whether a member applies its log and could serve clients, and what follows if not.
+ *	  Tracks whether each member applies its log and could serve clients, and reacts if not.
  *
  * Raft elects by the log alone.  But a leader can serve no client before it has applied that log.
- * So each acknowledgement says how far its sender has applied, and whether it is healthy, lacks an
+ * So each acknowledgement says how far its sender has applied, and whether it is healthy, is missing a table's
  * index, lags, is stuck, or is unavailable for a reason that its host knows.  The leader concludes:
  *
  *	- It tells a member to let a healthier one campaign first (election.c).
- *	- It hands over if it is the one that cannot apply or serve (transfer.c).
+ *	- It transfers the leadership if it cannot itself apply or serve (transfer.c).
  *	- It tells a stuck member which other one has applied the entry, and can give a snapshot.
  *	- It knows how much more a quorum can store, since a log that is not applied fills up.
  *
@@ -23,9 +23,10 @@
 /* --- this node --- */
 
 /*
- * Measures the replay lag; called at the end of each step.  A round starts with the entries that
- * can be applied then, and ends when they are.  Its length is the replay lag of its last entry.
- * The time in which a new leader prepares to lead is no lag, since any successor would need it too.
+ * Measures the replay lag; called at the end of each step.  We measure in rounds: a round starts with the entries
+ * that can be applied at that time, and ends when they have been applied.  Its length is the replay lag of its
+ * last entry.  We do not count the time in which a new leader prepares to lead, since any successor would need it
+ * too.
  */
 void
 health_measure(RaftCore *core)
@@ -64,7 +65,7 @@ health_has_halted(const RaftCore *core)
 	return core->replay.goal != 0 && core->now >= core->replay.advanced + core->settings.election_timeout;
 }
 
-/* Returns when this node begins to lag, unless it applies more; RAFT_NEVER = it does not. */
+/* Returns the time at which this node will be lagging unless it applies more, or RAFT_NEVER. */
 RaftTime
 health_deadline(const RaftCore *core)
 {
@@ -76,7 +77,7 @@ health_deadline(const RaftCore *core)
 /*
  * Returns the worst health with which a peer may succeed us.  That is our own, so that clients lose
  * nothing by the change.  But if all peers that could serve clients have failed to build an index,
- * we accept that, or we might never be able to hand over.
+ * we accept that, or we might never be able to transfer the leadership.
  */
 RaftHealth
 health_required(const RaftCore *core)
@@ -88,7 +89,7 @@ health_required(const RaftCore *core)
 	return raft_max(health_of_self(core), RAFT_INDEX_FAILED);
 }
 
-/* Returns true if this peer has the log to take over at once, and at least this health. */
+/* Returns true if this peer has enough of the log to take over at once, and at least this health. */
 static bool
 health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health)
 {
@@ -113,7 +114,7 @@ health_is_ready(const RaftCore *core, const RaftProgress *progress)
  * applied more, or it may just not have met our trouble yet.  Of two lagging nodes neither is
  * better: they could overtake each other again and again.  An unavailable leader may well have
  * applied the most.  It still serves some clients, so only a peer that does not lag is better.
- * An index that we lack is no reason to end all sessions.
+ * A table's index that we have not built is no reason to end all sessions.
  */
 bool
 health_is_better(const RaftCore *core, const RaftProgress *progress)
@@ -195,7 +196,10 @@ health_survivors(const RaftCore *core)
 
 /* --- snapshots for stuck members --- */
 
-/* Returns a member that has applied more than this index: we, or the furthest peer; 0 = none. */
+/*
+ * Returns a member that has applied the log beyond this index, and so could give a Raft snapshot: this node, or
+ * else the peer that has applied the most.  Returns 0 if there is none.
+ */
 RaftNodeId
 health_find_source(const RaftCore *core, RaftIndex applied)
 {
@@ -217,7 +221,10 @@ health_find_source(const RaftCore *core, RaftIndex applied)
 	return source;
 }
 
-/* If this node is stuck, tells the host that a snapshot of this member (0 = none) would help. */
+/*
+ * If this node is stuck at an entry that it cannot apply, tells the host that a Raft snapshot of this member (0 =
+ * none) would help.
+ */
 void
 health_offer_source(RaftCore *core, RaftNodeId source)
 {
@@ -241,9 +248,9 @@ health_count_appended(RaftCore *core, uint64_t bytes)
 }
 
 /*
- * Forgets bytes that are committed.  The core does not know the size of each entry, so it forgets
- * them in two generations, and may count too many.  Once the older one is gone, the newer one takes
- * its place: so call this after an append, too.
+ * Removes committed entries from our count of uncommitted bytes.  The core does not know the size of each entry,
+ * so it keeps two sums, for older and newer entries, and may count too many bytes.  When all older entries are
+ * committed, the newer sum takes their place; so call this after an append, too.
  */
 void
 health_forget_committed(RaftCore *core)
@@ -257,8 +264,8 @@ health_forget_committed(RaftCore *core)
 }
 
 /*
- * RaftMemberValue: bytes that a member can take after our last entry, if it drops none.  One that
- * lacks committed entries needs an unknown number of bytes for these.
+ * A RaftMemberValue callback: the bytes that a member's log can take after our last entry, if it drops no entries.
+ * A member that is missing committed entries needs an unknown number of bytes for these.
  */
 static uint64_t
 free_room_of(const RaftCore *core, RaftNodeId id)
@@ -275,7 +282,10 @@ free_room_of(const RaftCore *core, RaftNodeId id)
 		progress->room - raft_min(progress->room, uncommitted);
 }
 
-/* RaftMemberValue: the same, but a member that has applied all it has drops entries for room. */
+/*
+ * A RaftMemberValue callback, like free_room_of().  But we assume that a member that has applied its whole log
+ * will drop entries to make room.
+ */
 static uint64_t
 room_of(const RaftCore *core, RaftNodeId id)
 {

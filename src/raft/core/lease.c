@@ -20,11 +20,11 @@
  */
 #include "internal.h"
 
-#define ALLOWANCE		10		/* the leader does not use this part of a lease */
+#define ALLOWANCE		10		/* the leader does not use the last 1/ALLOWANCE of a lease */
 
 /* --- the follower --- */
 
-/* This node has started, and may have granted a lease just before. */
+/* Called at the node's start. We may have granted a lease just before we stopped, so we honor its full length. */
 void
 lease_boot(RaftCore *core, RaftTime lease_length)
 {
@@ -33,7 +33,7 @@ lease_boot(RaftCore *core, RaftTime lease_length)
 		core->granted_until = core->now + lease_length;
 }
 
-/* Our leader asks for a lease.  The answer waits until its length is durable. */
+/* Grants the lease that our leader asks for. Our answer waits until the lease's length is durable. */
 void
 lease_grant(RaftCore *core, RaftTime duration)
 {
@@ -54,7 +54,7 @@ lease_is_granted(const RaftCore *core)
 	return core->now < core->granted_until;
 }
 
-/* Term and vote are about to be written: a lease that is over need not be remembered. */
+/* Called before term and vote are written. If the last lease is over, we need not store its length any more. */
 void
 lease_forget(RaftCore *core)
 {
@@ -64,7 +64,7 @@ lease_forget(RaftCore *core)
 
 /* --- the leader --- */
 
-/* Asks for a lease with an append. */
+/* Makes an append to this peer ask for a lease. */
 void
 lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append)
 {
@@ -77,7 +77,10 @@ lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append)
 	progress->asked_until = core->now + duration - duration / ALLOWANCE;
 }
 
-/* The peer has answered an append.  It has received that one after the one that asked was sent. */
+/*
+ * Called when the peer has answered an append.  If that is the append that asked for a lease, or a later one, the
+ * peer has granted the lease.
+ */
 void
 lease_answered(RaftProgress *progress, uint64_t round)
 {
@@ -87,7 +90,7 @@ lease_answered(RaftProgress *progress, uint64_t round)
 	progress->asked_round = 0;
 }
 
-/* RaftMemberValue: until when a member votes for no other node, by our clock. */
+/* A RaftMemberValue callback: until when a member will vote for no other node, by our clock. */
 static uint64_t
 granted_until(const RaftCore *core, RaftNodeId id)
 {
@@ -109,14 +112,14 @@ lease_until(const RaftCore *core)
 	if (core->settings.lease == 0 || core->lease_ended ||
 		trail_term_at(&core->trail, core->commit) != core->term)
 		return 0;
-	/* a leader without voters beside it must look again, too, because others may join */
+	/* even a leader that is the only voter must limit its lease, because others may join */
 	until = raft_min(membership_quorum(core, granted_until), core->now + core->settings.lease);
 	return until > core->now ? until : 0;
 }
 
 /*
- * We are about to ask another node to campaign, and the others will vote for it.  That
- * message may arrive late, so there is no other lease in this term.
+ * Ends our lease, because we are about to ask another node to campaign, and the others will vote for it despite
+ * their leases.  That message may arrive late, so we use no further lease in this term.
  */
 void
 lease_end(RaftCore *core)

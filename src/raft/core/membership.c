@@ -115,7 +115,7 @@ common_value(const RaftCore *core, RaftMemberValue value)
  * Returns the largest value that a quorum of the active configuration has reached.
  *
  * While some of the voters' logs are unknown, the quorum is all voters.  So it has a
- * member in common with every majority of the identified configuration that follows.
+ * member in common with every majority of the following configuration, which has the IDs of all logs.
  */
 uint64_t
 membership_quorum(const RaftCore *core, RaftMemberValue value)
@@ -160,7 +160,7 @@ membership_is_quorum(const RaftCore *core, uint32_t voters, uint32_t outgoing)
 		(n_outgoing == 0 || 2 * outgoing > n_outgoing);
 }
 
-/* Returns true if the nodes with flag_a in a are those with flag_b in b. */
+/* Returns true if the members that have flag_a in configuration a are exactly those that have flag_b in b. */
 static bool
 is_same_set(const RaftConfig *a, uint8_t flag_a, const RaftConfig *b, uint8_t flag_b)
 {
@@ -175,7 +175,7 @@ is_same_set(const RaftConfig *a, uint8_t flag_a, const RaftConfig *b, uint8_t fl
 	return count_flagged(a, flag_a) == count_flagged(b, flag_b);
 }
 
-/* Returns true if both have the same members with the same flags. */
+/* Returns true if both configurations have the same members with the same flags. */
 static bool
 is_same_group(const RaftConfig *a, const RaftConfig *b)
 {
@@ -190,8 +190,8 @@ is_same_group(const RaftConfig *a, const RaftConfig *b)
 }
 
 /*
- * Returns true if no id is reused, and each one keeps its log.  A witness must remain
- * one, because it has no state from which it could continue.
+ * Returns true if the next configuration reuses no node id, and gives no member another log.  A witness must
+ * remain a witness, because it has no state from which it could continue.
  */
 static bool
 keeps_identities(const RaftConfig *active, const RaftConfig *config)

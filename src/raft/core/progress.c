@@ -41,8 +41,8 @@ progress_of(const RaftCore *core, RaftNodeId id)
 }
 
 /*
- * Resets what we know of a member, and ignores its answers to earlier requests.  What it has
- * forwarded remains known, because the messages can still be resent.
+ * Resets what we know of a member, and makes us ignore its answers to earlier requests.  We still remember the
+ * proposals that it has forwarded, because it can resend those messages.
  */
 static void
 begin(RaftCore *core, RaftProgress *progress, const RaftMember *member)
@@ -159,7 +159,7 @@ progress_sent(const RaftCore *core, RaftProgress *progress, RaftIndex last, uint
 		progress->sent_all = core->now;
 }
 
-/* The peer has received everything up to here: removes these appends from the window. */
+/* Removes the appends up to this log index from the peer's window, because the peer has received them. */
 void
 progress_freed(const RaftCore *core, RaftProgress *progress, RaftIndex upto)
 {
@@ -179,7 +179,7 @@ progress_freed(const RaftCore *core, RaftProgress *progress, RaftIndex upto)
  *
  * Also determines whether the peer keeps up.  If a round of catching up takes no longer
  * than an election timeout, neither will the next one, which has to bring what was
- * appended meanwhile (§4.2.1 of the dissertation).
+ * appended during the first (§4.2.1 of the dissertation).
  */
 void
 progress_acknowledge(const RaftCore *core, RaftProgress *progress, RaftIndex match)
@@ -192,14 +192,17 @@ progress_acknowledge(const RaftCore *core, RaftProgress *progress, RaftIndex mat
 	progress->goal_set = core->now;
 }
 
-/* Returns true if the peer counts, and has answered within the election timeout. */
+/* Returns true if the peer has answered within the election timeout, and has not lost entries. */
 bool
 progress_is_heard(const RaftCore *core, const RaftProgress *progress)
 {
 	return !progress->lost && core->now < progress->contact + core->settings.election_timeout;
 }
 
-/* Returns true if the peer could vote without delaying commits.  The current round counts, too. */
+/*
+ * Returns true if the peer is close enough behind us that it could vote without delaying commits.  Both its last
+ * round of catching up and the current one must be shorter than an election timeout.
+ */
 bool
 progress_keeps_up(const RaftCore *core, const RaftProgress *progress)
 {
@@ -207,7 +210,10 @@ progress_keeps_up(const RaftCore *core, const RaftProgress *progress)
 		core->now <= progress->goal_set + core->settings.election_timeout;
 }
 
-/* RaftMemberValue: when we last heard from a member.  Winning an election counts for all. */
+/*
+ * A RaftMemberValue callback: when we last heard from a member.  Winning our election is treated as contact with
+ * all members.
+ */
 static uint64_t
 last_contact(const RaftCore *core, RaftNodeId id)
 {
@@ -226,7 +232,7 @@ progress_quorum_contact(const RaftCore *core)
 	return membership_quorum(core, last_contact);
 }
 
-/* RaftMemberValue: like last_contact(), but 0 for a member that needs a snapshot. */
+/* A RaftMemberValue callback: when the member last answered, or 0 if it needs a Raft snapshot. */
 static uint64_t
 last_contact_unless_behind(const RaftCore *core, RaftNodeId id)
 {

@@ -15,9 +15,9 @@
  * All reads that arrive during a round of heartbeats wait for the next round, and share it.
  * With a lease (lease.c) there is no round.
  *
- * An answer counts for all earlier contexts of its node, too, because those reads began
- * earlier.  So only the newest context of each node is stored, and a node that asks again after
- * a message was lost, or that has another leader now, need not remember what it has asked before.
+ * An answer is valid for all earlier contexts of its node, too, because those reads began earlier.  So only the
+ * newest context of each node is stored, and a node that asks again after a message was lost, or that has another
+ * leader now, need not remember what it has asked before.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,7 +41,7 @@ may_answer(const RaftCore *core)
 	return core->role == RAFT_LEADER && core->successor == 0 && !witness_is_self(core);
 }
 
-/* The host's clients want to read. */
+/* Handles RAFT_EVENT_READ: finds a read index for the host's clients, by asking the leader if we do not lead. */
 void
 read_begin(RaftCore *core, uint64_t context)
 {
@@ -58,7 +58,7 @@ read_begin(RaftCore *core, uint64_t context)
 		writes_send(core, &message, 0);
 }
 
-/* The answer of the leader.  One to an earlier start of this node is not ours. */
+/* Handles the leader's answer with a read index. We ignore an answer to an earlier start of this node. */
 void
 read_receive_index(RaftCore *core, const RaftMessage *message)
 {
@@ -81,7 +81,7 @@ answer(RaftCore *core, RaftNodeId to, uint64_t context, RaftIndex index)
 		writes_send(core, &message, 0);
 }
 
-/* Another node wants to read. */
+/* Handles another node's request for a read index. */
 void
 read_receive(RaftCore *core, const RaftMessage *message)
 {
@@ -96,7 +96,7 @@ read_receive(RaftCore *core, const RaftMessage *message)
 	}
 }
 
-/* RaftMemberValue: newest append that a member has answered. */
+/* A RaftMemberValue callback: the round number of the newest append that a member has answered. */
 static uint64_t
 answered_round(const RaftCore *core, RaftNodeId id)
 {
@@ -117,7 +117,7 @@ is_confirmed(const RaftCore *core)
 	return lease_until(core) > 0 || membership_quorum(core, answered_round) > core->read_round;
 }
 
-/* Moves the context that waits for the next round to the current one, which begins now. */
+/* Moves a node's waiting reads into the round of heartbeats that begins now. */
 static bool
 join_round(RaftReads *reads)
 {
@@ -127,8 +127,8 @@ join_round(RaftReads *reads)
 }
 
 /*
- * Begins a round for all waiting reads.  Everything that older leaders have committed is
- * before our first entry.  The commit index may not show it yet.
+ * Begins a round of heartbeats for all waiting reads.  Their read index is at least that of our first entry:
+ * everything that older leaders have committed precedes it, although our commit index may not show that yet.
  */
 static void
 begin_round(RaftCore *core)
@@ -166,7 +166,10 @@ end_round(RaftCore *core)
 		answer_round(core, core->progress[i].id, &core->progress[i].reads);
 }
 
-/* Called at the end of each step of a leader. */
+/*
+ * Answers the reads that are confirmed, and begins a round for those that wait.  Called at the end of each step of
+ * a leader.
+ */
 void
 read_carry_on(RaftCore *core)
 {
@@ -174,7 +177,7 @@ read_carry_on(RaftCore *core)
 	if (core->read_round != 0)
 		return;
 	begin_round(core);
-	end_round(core);			/* at once, with a lease or without other voters */
+	end_round(core);			/* with a lease or without other voters, the round ends at once */
 }
 
 /* Returns true if the current round waits for an answer of this peer. */

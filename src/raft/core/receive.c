@@ -11,7 +11,7 @@ typedef void (*Handler) (RaftCore *core, const RaftMessage *message);
 
 /* --- messages of an older term --- */
 
-/* The message answers an outdated request, or reports only its term. */
+/* Ignores a message of an older term that answers an outdated request, or only reports its sender's term. */
 static void
 ignore(RaftCore *core, const RaftMessage *message)
 {
@@ -33,7 +33,7 @@ tell_term(RaftCore *core, const RaftMessage *message)
 
 /* --- messages of a newer term; true = handle the message --- */
 
-/* A pre-vote is about a future term, and does not change ours. */
+/* Stays in our term for a pre-vote, which only asks about a future term. */
 static bool
 keep_term(RaftCore *core, const RaftMessage *message)
 {
@@ -49,7 +49,10 @@ enter_term(RaftCore *core, const RaftMessage *message)
 	return true;
 }
 
-/* While we hear our leader, other nodes must not depose it (§4.2.3), unless it asks for that. */
+/*
+ * Enters the newer term of a vote request, unless we still hear from our leader.  Other nodes must not depose a
+ * live leader (§4.2.3), unless it has asked for that.
+ */
 static bool
 enter_term_unless_led(RaftCore *core, const RaftMessage *message)
 {
@@ -69,7 +72,7 @@ follow_leader(RaftCore *core, const RaftMessage *message)
 static const struct
 {
 	Handler		older;
-	Handler		current;		/* of our term, or one that we have just entered */
+	Handler		current;		/* for a message of our term, or of one that we have just entered */
 	bool		(*newer) (RaftCore *core, const RaftMessage *message);
 }			rows[RAFT_MSG_TYPE_MAX + 1] = {
 	[0] = {ignore, ignore, enter_term}, /* unknown type */

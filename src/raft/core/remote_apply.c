@@ -25,8 +25,9 @@ remote_apply_await(RaftCore *core, RaftIndex index)
 }
 
 /*
- * RaftMemberValue: how far a member has applied.  The client sees to that on the leader.  A witness
- * applies nothing, and counts only as far as all voters with data have applied.
+ * A RaftMemberValue callback: the log index up to which a member has applied.  The leader itself is no limit,
+ * since its client waits for it separately.  A witness applies nothing, so we credit it only with what all voters
+ * with data have applied.
  */
 static uint64_t
 applied_of(const RaftCore *core, RaftNodeId id)

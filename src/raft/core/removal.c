@@ -17,7 +17,7 @@
 
 #define PATIENCE		2		/* election timeouts */
 
-/* The peer is not in the active configuration. */
+/* Begins to tell a peer of its removal, now that it is no longer in the active configuration. */
 void
 removal_begin(const RaftCore *core, RaftProgress *progress)
 {
@@ -30,7 +30,9 @@ removal_begin(const RaftCore *core, RaftProgress *progress)
 	};
 }
 
-/* An append was sent to the peer, with the commit index. */
+/*
+ * Called when we have sent an append to a peer.  Notes if that tells a removed peer that its removal is committed.
+ */
 void
 removal_sent(const RaftCore *core, RaftProgress *progress)
 {
@@ -47,7 +49,10 @@ end(RaftCore *core, RaftProgress *progress)
 		*progress = progress[1];
 }
 
-/* The peer has accepted the append of this round.  Forgets a removed peer that now knows. */
+/*
+ * Called when a peer has accepted the append with this round number.  Forgets a removed peer that now knows of its
+ * removal.
+ */
 void
 removal_answered(RaftCore *core, RaftProgress *progress, uint64_t round)
 {

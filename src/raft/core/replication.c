@@ -14,8 +14,9 @@
 #include "internal.h"
 
 /*
- * See is_given_up().  A short break of the network must not waste a snapshot that took hours.  With
- * the default settings this is 72 s, longer than a snapshot waits for a silent source.
+ * After this many election timeouts without an answer, we stop keeping entries for a peer that needs a Raft
+ * snapshot (see is_given_up()).  A short break of the network must not waste a snapshot that took hours.  With the
+ * default settings this is 72 s, longer than a snapshot waits for a silent source.
  */
 #define GIVE_UP_TIMEOUTS		120
 
@@ -102,7 +103,7 @@ next_batch(RaftCore *core, const RaftProgress *progress, uint32_t *bytes)
 	return *bytes <= room ? end : progress->next - 1;
 }
 
-/* Sends entries that the peer lacks, as far as its window and its room allow. */
+/* Sends entries that the peer does not have, as far as its window and its room allow. */
 static void
 replicate(RaftCore *core, RaftProgress *progress)
 {
@@ -153,7 +154,7 @@ replicate(RaftCore *core, RaftProgress *progress)
 	}
 }
 
-/* Sends each peer what it lacks, and may be sent now. */
+/* Sends each peer the entries that it does not have, unless it is batched and must wait (batching.c). */
 void
 replication_send_entries(RaftCore *core)
 {
@@ -173,7 +174,10 @@ send_heartbeat(RaftCore *core, RaftProgress *progress)
 	send_append(core, progress, previous, previous);
 }
 
-/* Sends a heartbeat to each peer at once.  One that is to campaign must not hear us. */
+/*
+ * Sends a heartbeat to each peer at once.  We leave out a successor that we have told to campaign, since a
+ * heartbeat would end its campaign.
+ */
 void
 replication_send_heartbeats(RaftCore *core)
 {
@@ -183,8 +187,8 @@ replication_send_heartbeats(RaftCore *core)
 }
 
 /*
- * We have won an election.  Appends a no-op, because entries of older terms can only be
- * committed together with one of our own term (§5.4.2, §8).
+ * Begins our leadership after we have won an election.  We append a no-op, because entries of older terms can only
+ * be committed together with one of our own term (§5.4.2, §8).
  */
 void
 replication_begin(RaftCore *core)
@@ -224,7 +228,7 @@ append_own(RaftCore *core, uint32_t n_entries)
 	writes_start(core, 0, RAFT_WRITE_EVENT, 0, n_entries);
 }
 
-/* Places entries that a member has forwarded. */
+/* Appends the entries that a member has forwarded. */
 void
 replication_place(RaftCore *core, uint32_t n_entries)
 {
@@ -303,7 +307,7 @@ replication_propose(RaftCore *core)
 	replication_send_entries(core);
 }
 
-/* RaftMemberValue: index up to which a member has our log durably. */
+/* A RaftMemberValue callback: the log index up to which a member has our log durably. */
 static uint64_t
 match_of(const RaftCore *core, RaftNodeId id)
 {
@@ -313,9 +317,9 @@ match_of(const RaftCore *core, RaftNodeId id)
 }
 
 /*
- * Returns true if keeping entries would not help this peer: it needs a snapshot anyway, and has not
- * answered for long.  One that answers may be installing that snapshot, and will need the entries
- * after it.  So may a new member, which answers only afterwards.
+ * Returns true if keeping entries would not help this peer: it needs a Raft snapshot anyway, and has not answered
+ * for long.  A peer that answers may be installing that snapshot, and will need the entries after it.  So may a
+ * new member, which answers only afterwards.
  */
 static bool
 is_given_up(const RaftCore *core, const RaftProgress *progress)
@@ -327,8 +331,8 @@ is_given_up(const RaftCore *core, const RaftProgress *progress)
 /*
  * Advances the index up to which every member has the log, voter or learner.  No member
  * needs these entries any more.  A member that has lost entries is left out, because
- * sending them again does not repair it.  One that is given up will continue after a snapshot, so
- * it needs only what we have not applied.  The members are certain only once their configuration is
+ * sending them again does not repair it.  A member that we have given up (is_given_up()) will continue after a
+ * snapshot, so it needs only what we have not applied.  The members are certain only once their configuration is
  * committed: a removed one may be back under the next leader.
  */
 static void
@@ -372,9 +376,9 @@ advance_commit(RaftCore *core)
 }
 
 /*
- * The peer has rejected an entry that it had confirmed as durable before it was asked.
- * So it has lost entries, and its confirmations no longer count.  Relying on them could
- * stall the group, or lose acknowledged entries.
+ * Marks a peer as having lost entries, because it has rejected an entry that it had confirmed as durable before we
+ * asked.  We ignore its confirmations from now on.  Relying on them could stall the group, or lose acknowledged
+ * entries.
  */
 static void
 lose(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
@@ -387,7 +391,10 @@ lose(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	progress->lost = true;
 }
 
-/* The peer's log differs at the previous index: continues from where it may agree. */
+/*
+ * Handles a peer's rejection of an append: its log differs at the previous index, so we continue from where the
+ * logs may agree.
+ */
 static void
 back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 {
@@ -411,9 +418,8 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	progress_probe(core, progress, guess + 1);
 
 	/*
-	 * The peer has our entry there.  So it lacks only later ones, which were lost, or are late
-	 * because the network has reordered them.  Send them without waiting for the answer to a
-	 * probe.
+	 * The peer has our entry there.  So it is missing only later ones, which were lost, or are late because the
+	 * network has reordered them.  Send them without waiting for the answer to a probe.
 	 */
 	if (guess == hint && trail_term_at(&core->trail, guess) == hint_term)
 		progress_replicate(core, progress);
@@ -436,7 +442,10 @@ hear(RaftCore *core, const RaftMessage *answer, uint64_t room)
 	return progress;
 }
 
-/* The peer has everything up to "match" durably, and up to "received" in its log. */
+/*
+ * Handles a peer's acceptance of an append: it has everything up to "match" durably, and up to "received" in its
+ * log.
+ */
 static void
 accept_append(RaftCore *core, RaftProgress *progress, uint64_t round, RaftIndex match,
 			  RaftIndex received)
@@ -508,7 +517,7 @@ quorum_deadline(const RaftCore *core)
 /*
  * Returns when to send the next heartbeat to a peer.  If a peer is alive but has not
  * answered an append, it may have missed it, and a commit or a read may be waiting for it.
- * So it is asked earlier.  So is one that is about to apply our last entries, because in a planned
+ * So we ask it earlier.  We do the same for a peer that is about to apply our last entries, because in a planned
  * transfer, clients wait until we know that it has.
  */
 static RaftTime
@@ -573,7 +582,10 @@ replication_tick(RaftCore *core)
 	health_offer_source(core, health_find_source(core, core->visible));
 }
 
-/* A peer's connection broke, with the appends in transit.  A heartbeat finds out what arrived. */
+/*
+ * Called when the connection to a peer has broken, which may have lost the appends in transit.  We send a
+ * heartbeat to find out what has arrived.
+ */
 void
 replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 {

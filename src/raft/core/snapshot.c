@@ -8,17 +8,17 @@
  *		follower	 .. 47 48						no entry 50: "snapshot needed, at least of 50"
  *		installed	 .. | 52						the log continues after 51
  *
- * Entries are dropped as soon as they are durably applied, even if a member lacks them.  The
- * host owns the state machine, and copies it.  Meanwhile the leader sends heartbeats to such a
- * peer, which accepts them as soon as its log can be joined with the leader's.
+ * Entries are dropped as soon as they are durably applied, even if a member does not have them.  The host owns the
+ * state machine, and copies it.  During the copy, the leader sends heartbeats to such a peer, which accepts them
+ * as soon as its log can be joined with the leader's.
  *
  *-------------------------------------------------------------------------
  */
 #include "internal.h"
 
 /*
- * Called after an append was rejected.  If the leader's log does not go further back, no other
- * append will help.  The host is notified with every heartbeat, so it need not remember it.
+ * Tells the host that we need a Raft snapshot, if we have rejected an append and the leader's log goes no further
+ * back, so that no other append will help.  We repeat that with every heartbeat, so the host need not remember it.
  */
 void
 snapshot_look_for_need(RaftCore *core, const RaftMessage *append)
@@ -33,7 +33,7 @@ snapshot_look_for_need(RaftCore *core, const RaftMessage *append)
 	action->u.needed.stuck = false;
 }
 
-/* Checks whether the peer lacks entries that were dropped.  Then it needs a snapshot. */
+/* Checks whether the peer is missing entries that we have dropped. Then it needs a Raft snapshot. */
 void
 snapshot_look_for_lagging(RaftCore *core, RaftProgress *progress)
 {
@@ -43,7 +43,10 @@ snapshot_look_for_lagging(RaftCore *core, RaftProgress *progress)
 	progress->state = RAFT_SNAPSHOT;
 }
 
-/* The host has dropped entries that are durably applied, even if other members lack them. */
+/*
+ * Handles RAFT_EVENT_COMPACTED: the host has dropped entries that are durably applied, even if other members do
+ * not have them.
+ */
 void
 snapshot_compacted(RaftCore *core, RaftIndex upto)
 {
@@ -74,8 +77,8 @@ restart_log(RaftCore *core, const RaftSnapshot *snapshot)
 }
 
 /*
- * A snapshot was installed durably.  If the log contains the last entry of the snapshot,
- * it remains, and is committed up to there.  It also remains if it is committed further.
+ * Handles RAFT_EVENT_INSTALLED: a Raft snapshot was installed durably.  If the log contains the last entry of the
+ * snapshot, it remains, and is committed up to there.  It also remains if it is committed further.
  *
  * That entry may have been committed by a leader of a newer term than ours.  The leader
  * of our term may have another entry at its index, and we must not tell it that the logs

@@ -5,7 +5,7 @@
  *
  *		leader						successor					others
  *		takes no more proposals
- *		sends what it lacks ------>
+ *		sends what it needs ------>
  *				  <---------------- has it durably
  *		"start an election" ------>
  *									pre-vote, vote -----------> vote although they hear the leader
@@ -18,9 +18,9 @@
  */
 #include "internal.h"
 
-/* A preferred peer takes over after it could have led for this many election timeouts, .. */
+/* A peer that is preferred as the leader takes over after it could have led for this many election timeouts. */
 #define PROBATION		10
-/* .. and for twice as many after each failure, at most 2^6 times as many. */
+/* That time doubles after each failed transfer to the peer, at most this many times. */
 #define MAX_DOUBLED		6
 
 /* Returns true if this peer could lead, as far as we know. */
@@ -40,7 +40,10 @@ last_sent(const RaftCore *core, const RaftProgress *progress)
 		core->trail.last : progress->next - 1;
 }
 
-/* The log decides first, because a node with a shorter log than the others gets no votes. */
+/*
+ * Returns true if peer a is a better successor than b.  The log decides first, because a node with a shorter log
+ * than the others gets no votes.
+ */
 static bool
 is_better(const RaftCore *core, const RaftProgress *a, const RaftProgress *b)
 {
@@ -75,7 +78,7 @@ find_successor(const RaftCore *core, RaftHealth health)
  * stuck, or have not even applied what earlier leaders committed.  If we are unavailable, the host
  * has waited already; but a peer that has just started needs a moment to find the same trouble.
  * If we have stopped applying, no commit passes either, but a short stall must not end all sessions.
- * An urgent priority must last only long enough to tell it from news that has yet to reach us.
+ * For a peer with an urgent priority, we wait only long enough for news that might change it to reach us.
  */
 static RaftTime
 probation(const RaftCore *core, const RaftProgress *progress)
@@ -94,7 +97,10 @@ probation(const RaftCore *core, const RaftProgress *progress)
 	return PROBATION * timeout;
 }
 
-/* Is this peer preferred for its health or priority, past its probation, and ready? */
+/*
+ * Returns true if this peer should lead instead of us now: it is preferred for its health or priority, has been so
+ * for the time of probation(), and is ready.
+ */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
 {
@@ -139,7 +145,10 @@ transfer_choose(RaftCore *core, RaftNodeId to)
 	core->successor_told = false;
 }
 
-/* The host requests a transfer to a peer, or (0) the best one.  It must be healthy enough. */
+/*
+ * Handles the host's request to transfer the leadership to a peer, or to the best one if the id is 0.  The
+ * successor must be healthy enough.
+ */
 void
 transfer_begin(RaftCore *core, RaftNodeId to)
 {
@@ -171,8 +180,8 @@ invite(RaftCore *core, RaftNodeId to, bool resigned)
 }
 
 /*
- * The host is about to stop, and would not receive any answer.  So we do not wait until the
- * successor has all entries.  Those that we have sent arrive before this message.
+ * Transfers the leadership at once, because the host is about to stop.  We would not receive any answer, so we do
+ * not wait until the successor has confirmed all entries.  Those that we have sent arrive before this message.
  */
 void
 transfer_resign(RaftCore *core)
@@ -210,7 +219,7 @@ transfer_tell(RaftCore *core, RaftProgress *progress)
 	return true;
 }
 
-/* The successor has not become leader in time: it is dead, too slow, or cannot win. */
+/* Gives up a transfer whose successor has not become leader in time: it is dead, too slow, or cannot win. */
 static void
 give_up(RaftCore *core)
 {
@@ -256,7 +265,7 @@ start_if_due(RaftCore *core)
 		transfer_choose(core, next->id);
 }
 
-/* Called at the end of each step of a leader. */
+/* Starts, continues or gives up a transfer of the leadership. Called at the end of each step of a leader. */
 void
 transfer_carry_on(RaftCore *core)
 {
@@ -271,7 +280,7 @@ transfer_carry_on(RaftCore *core)
 		(void) transfer_tell(core, progress_find(core, core->successor));	/* still a member */
 }
 
-/* Our leader asks us to become leader. */
+/* Handles our leader's request that we campaign in order to succeed it. */
 void
 transfer_receive(RaftCore *core, const RaftMessage *message)
 {

@@ -6,7 +6,7 @@
  *
  * With two data nodes and a witness, the group survives the loss of any one of them.  An
  * entry may be committed by the leader and the witness alone.  If the leader then fails,
- * the other data node cannot win the witness's vote, because it lacks that entry (§5.4.1):
+ * the other data node cannot win the witness's vote, because it does not have that entry (§5.4.1):
  *
  *		A data, fails		1 2 3 4 5
  *		B data				1 2 3			asks for votes, W refuses
@@ -14,13 +14,12 @@
  *
  * So a witness campaigns only after it has refused its vote to a member whose log is behind, or if
  * no candidate has asked it for a long time.  The others may not know yet that they vote.  As a
- * leader it takes no proposals, and hands leadership over to the first data node that has the whole
- * log.  To the others it is a leader like any other, so that this needs no further argument for
- * safety.
+ * leader it takes no proposals, and transfers the leadership to the first data node that has the whole log.  To
+ * the others it is a leader like any other, so that this needs no further argument for safety.
  *
  * Nothing is ever applied here.  The entries that may be dropped are those that every member has,
  * and those that a leader has dropped: it had applied them.  Other entries must stay, because a
- * data node may lack them, and the witness may soon be the only one to have them.
+ * data node may not have them, and the witness may soon be the only one to have them.
  *
  *-------------------------------------------------------------------------
  */
@@ -49,8 +48,8 @@ witness_is_self(const RaftCore *core)
 /*
  * Called when a member asks for votes, and only the logs decide whether it gets ours.
  *
- * If it lacks entries of ours, this node campaigns after a heartbeat interval.  That leaves time
- * for a data node that has the entries, too.
+ * If it is missing entries that we have, this node campaigns after a heartbeat interval.  That leaves time for a
+ * data node that has the entries, too.
  */
 void
 witness_was_asked(RaftCore *core, bool granted)
@@ -78,8 +77,9 @@ witness_may_campaign(const RaftCore *core)
 }
 
 /*
- * Called when the commit index, or what the leader says about the other logs, has changed.
- * "dropped" is the last entry that the leader has dropped from its log, or 0.
+ * Advances the log index up to which a witness may drop entries.  Called when the commit index, or what the leader
+ * says about the other logs, has changed.  "dropped" is the last entry that the leader has dropped from its log,
+ * or 0.
  */
 void
 witness_release(RaftCore *core, RaftIndex dropped)
@@ -93,9 +93,9 @@ witness_release(RaftCore *core, RaftIndex dropped)
 }
 
 /*
- * Hands leadership over once a data node has the whole log.  If there are several, one is chosen at
- * random: one that cannot win, because it does not reach enough of the others, must not be chosen
- * again and again.  For the same reason, health counts only at the first attempt.
+ * Transfers a witness's leadership once a data node has the whole log.  If there are several, one is chosen at
+ * random: one that cannot win, because it does not reach enough of the others, must not be chosen again and again.
+ * For the same reason, health counts only at the first attempt.
  */
 void
 witness_transfer_leadership(RaftCore *core)

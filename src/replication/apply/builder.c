@@ -121,8 +121,8 @@ fill(Relation table, Relation index)
 }
 
 /*
- * Adds the rows that the filled index still lacks, with validate_index(), and marks the index
- * valid. This is the last transaction of a build.
+ * Adds the rows that the filled index is still missing, with validate_index(), and marks the index valid.
+ * This is the last transaction of a build.
  */
 static void
 complete(Relation table, Oid index)

@@ -20,7 +20,7 @@ typedef enum RaftEventsKind
 	RAFT_EVENTS_PADDING,		/* the entry is a RAFT_ENTRY_PADDING */
 	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
-	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which ours may lack */
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which ours may be missing */
 } RaftEventsKind;
 
 /*

@@ -70,9 +70,9 @@ refuse_value(const char *name, const char *detail)
 }
 
 /*
- * Raises an ERROR if a list of libraries to preload names a file that this server lacks, or would
- * unload raft_pg.  PostgreSQL does not check these lists until it fails to start the server or a
- * session.  We find the files as load_libraries() does with the default dynamic_library_path.
+ * Raises an ERROR if a list of libraries to preload names a file that this server does not have, or would
+ * unload raft_pg.  PostgreSQL does not check these lists until it fails to start the server or a session.
+ * We find the files as load_libraries() does with the default dynamic_library_path.
  */
 static void
 check_libraries(const char *name, const char *value)
@@ -169,7 +169,7 @@ check_value(const char *name, const char *value)
 }
 
 /*
- * Returns true for the reset of a built-in setting that this version of PostgreSQL lacks.  There is
+ * Returns true for the reset of a built-in setting that this version of PostgreSQL does not have.  There is
  * nothing to remove from the file then, but the row of an earlier version must be able to go.
  */
 static bool

@@ -362,7 +362,7 @@ insert_rows(RaftCatalogApply *state)
  * on, because PostgreSQL trusts that the objects in pg_depend exist.  Objects in catalogs that are
  * not replicated are not checked.
  *
- * If nothing was ever skipped, we accept the row, since the leader may lack the object too: older
+ * If nothing was ever skipped, we accept the row, since the leader may be missing the object too: older
  * minor releases let one session drop an object while another creates one that depends on it.
  */
 static void

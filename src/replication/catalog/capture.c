@@ -451,10 +451,10 @@ raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
 /* --- rows --- */
 
 /*
- * Appends a segment that describes the roles to which new rows of pg_shdepend refer, but
- * only those roles that are not replicated and so may exist on this server alone.  A node that
- * lacks such a role creates a "placeholder role": a role of the same name that cannot log in.  Appends
- * nothing if there are no such roles.
+ * Appends a segment that describes the roles to which new rows of pg_shdepend refer, but only those roles
+ * that are not replicated and so may exist on this server alone.  A node that does not have such a role
+ * creates a "placeholder role": a role of the same name that cannot log in.  Appends nothing if there are
+ * no such roles.
  */
 static void
 send_placeholder_roles(StringInfo out, const RaftChanges *changes)

@@ -180,7 +180,7 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
 			 errmsg("%s cannot begin or cease to depend on temporary objects",
 					getObjectDescription(object, false)),
 			 errdetail("It exists on all nodes only if it does not end with a session."),
-			 errhint("Drop it, and create it anew.")));
+			 errhint("Drop it, and create it again.")));
 }
 
 /* --- one catalog --- */

@@ -162,9 +162,9 @@ typedef struct RaftCatalogApply RaftCatalogApply;
  * RAFT_CATALOG_END record arrives.  *state must be NULL for the first catalog segment of an entry,
  * and is then allocated here.
  *
- * Raises ERROR 55R02 if this node's catalogs have diverged (it lacks a row to delete, for
- * example), 55000 if pg_upgrade has changed its OIDs or the sender has another version, and XX001
- * if the segment is corrupted.
+ * Raises ERROR 55R02 if this node's catalogs have diverged (it does not have a row to delete, for example),
+ * 55000 if pg_upgrade has changed its OIDs or the sender has another version, and XX001 if the segment is
+ * corrupted.
  */
 extern void raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size);
 

@@ -9,8 +9,8 @@
  *			constants that each node must build itself (constants.h)
  *	key		the catalog's OID (4); the columns of its key; the row's checksum (8)
  *
- * Each column is encoded like a value in a write set (writeset/codec.h).  That decoder checks all
- * sizes and builds arrays anew.  A role is sent as a regrole, and a tablespace as its name.
+ * Each column is encoded like a value in a write set (writeset/codec.h).  That decoder checks all sizes and
+ * builds arrays again.  A role is sent as a regrole, and a tablespace as its name.
  *
  *-------------------------------------------------------------------------
  */
@@ -281,7 +281,7 @@ receive_column(StringInfo in, const RaftCatalog *catalog, Values *row, int i)
 	row->nulls[i] = mark != RAFT_MARK_VALUE;
 	if (row->nulls[i] &&
 		(mark != RAFT_MARK_NULL || TupleDescAttr(catalog->descriptor, i)->attnotnull))
-		raft_report_corrupted("a catalog row that lacks a value");
+		raft_report_corrupted("a catalog row that does not have a value");
 	if (row->nulls[i])
 		return;
 	if (codec == wire_codec(WIRE_TABLESPACE))

@@ -62,9 +62,9 @@ extern void raft_rows_receive_header(StringInfo in);
 extern void raft_row_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row);
 
 /*
- * Decodes a row that raft_row_send() has appended, into the current memory context.  The roles
- * that the row names must exist.  Raises ERROR XX001 if the bytes are corrupted, and 42704 if the
- * row names a tablespace that this server lacks.
+ * Decodes a row that raft_row_send() has appended, into the current memory context.  The roles that the row
+ * names must exist.  Raises ERROR XX001 if the bytes are corrupted, and 42704 if the row names a tablespace
+ * that this server does not have.
  */
 extern RaftRow *raft_row_receive(StringInfo in);
 

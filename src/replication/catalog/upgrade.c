@@ -114,8 +114,8 @@ raft_upgrade_confirm(bool is_upgraded)
 	raft_in_doubt_hooks->release_local_prepared();	/* we are about to lock all tables */
 
 	/*
-	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create
-	 * them again.  They get OIDs that other nodes do not have, so a node that lacked any counts as
+	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create them
+	 * again.  They get OIDs that other nodes do not have, so a node that did not have any counts as
 	 * upgraded.
 	 */
 	foreach_oid(table, raft_tables_to_replicate())

@@ -38,11 +38,11 @@ extern bool raft_chunks_are_released(void);
 extern bool raft_chunks_are_too_large(void);
 
 /*
- * Sends an empty chunk at the start of COMMIT, if the transaction has already sent chunks while it
- * was running. The node worker refuses the empty chunk unless the log has ample room for the rest
- * of the write set. After a refusal raft_chunks_are_released() returns true, and the caller can
- * still discard the chunks and encode the whole write set anew. May wait, and raises an ERROR if
- * the transaction can no longer commit.
+ * Sends an empty chunk at the start of COMMIT, if the transaction has already sent chunks while it was
+ * running.  The node worker refuses the empty chunk unless the log has ample room for the rest of the write
+ * set.  After a refusal raft_chunks_are_released() returns true, and the caller can still discard the
+ * chunks and encode the whole write set again.  May wait, and raises an ERROR if the transaction can no
+ * longer commit.
  */
 extern void raft_chunks_announce_commit(void);
 

@@ -170,8 +170,8 @@ my_xid(void)
 }
 
 /*
- * Returns true if the MVCC snapshot was taken before the write fence was last lifted, and so may
- * lack the applier's last changes. "fence" is the lowest full xid that the lifted fence accepts.
+ * Returns true if the MVCC snapshot was taken before the write fence was last lifted, and so may be missing
+ * the applier's last changes.  "fence" is the lowest full xid that the lifted fence accepts.
  *
  * The first, 32-bit comparison needs no lock, and usually settles the question. But "fence" can be
  * any number of epochs old, so a positive result must be confirmed with the full xid.

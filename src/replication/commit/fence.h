@@ -67,9 +67,9 @@ extern bool raft_is_write(const PlannedStmt *query);
 
 /*
  * Waits at the write fence, with raft_fence_await(), if the query writes a replicated table and the
- * session's writes are not local; that may raise an ERROR. Returns true if the caller must run the
- * query with a newer MVCC snapshot, because "snapshot" may lack what the applier wrote before the
- * fence was lifted. Never returns true above READ COMMITTED, where the snapshot cannot be replaced.
+ * session's writes are not local; that may raise an ERROR.  Returns true if the caller must run the query
+ * with a newer MVCC snapshot, because "snapshot" may be missing what the applier wrote before the fence was
+ * lifted.  Never returns true above READ COMMITTED, where the snapshot cannot be replaced.
  */
 extern bool raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot);
 

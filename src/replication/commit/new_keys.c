@@ -9,7 +9,7 @@
  * begin to build it only when the leader has finished.  The switch cannot wait for them, since it
  * has locked the table.  So the step before it waits, after its commit, and holds up nobody else.
  *
- * Nothing but speed depends on this, so the wait is limited.  An applier that still lacks the index
+ * Nothing but speed depends on this, so the wait is limited.  An applier that is still missing the index
  * builds it when it needs it, and lags meanwhile (writeset/search_index.c).
  *
  *-------------------------------------------------------------------------

@@ -4,11 +4,10 @@
  *	  Checks that the servers of the other members have the files and libraries that a new or
  *	  updated extension needs.
  *
- * A member that lacks them could not build an index that uses the extension, and would fail its
- * clients after a failover.  We list the requirements (struct Need), and send each member a single
- * query that returns the numbers of those that its server does not meet.  No control file says
- * whether a library must be in shared_preload_libraries, so we assume that it must if this server
- * preloads it.
+ * A member that does not have them could not build an index that uses the extension, and would fail its
+ * clients after a failover.  We list the requirements (struct Need), and send each member a single query
+ * that returns the numbers of those that its server does not meet.  No control file says whether a library
+ * must be in shared_preload_libraries, so we assume that it must if this server preloads it.
  *
  *-------------------------------------------------------------------------
  */
@@ -252,9 +251,9 @@ refuse(const Need *need, const char *member)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("extension \"%s\" is not available on all nodes", extension->name),
 			 need->kind == NEED_VERSION ?
-			 errdetail("Node \"%s\" lacks the files of version \"%s\".", member, extension->version) :
+			 errdetail("Node \"%s\" does not have the files of version \"%s\".", member, extension->version) :
 			 need->kind == NEED_LIBRARY ?
-			 errdetail("Node \"%s\" lacks library \"%s\".", member, library_name(need->library)) :
+			 errdetail("Node \"%s\" does not have library \"%s\".", member, library_name(need->library)) :
 			 errdetail("Node \"%s\" does not preload library \"%s\", as this node does.",
 					   member, need->library),
 			 need->kind == NEED_PRELOAD ?
@@ -267,10 +266,9 @@ refuse(const Need *need, const char *member)
 /* --- the other members --- */
 
 /*
- * Raises an ERROR if a member's server lacks a file or library that an extension needs.  "answer"
- * is that member's result of the query from make_query(), whose rows are the positions in "needs"
- * of the unmet requirements.  Does nothing if the member could not be reached, or the query
- * failed.
+ * Raises an ERROR if a member's server does not have a file or library that an extension needs.  "answer"
+ * is that member's result of the query from make_query(), whose rows are the positions in "needs" of the
+ * unmet requirements.  Does nothing if the member could not be reached, or the query failed.
  */
 static void
 check_answer(const List *needs, const RaftAnswer *answer)

@@ -234,9 +234,9 @@ named_objects(const DropStmt *statement)
 }
 
 /*
- * Returns the schemas and replicated tables (ObjectAddress) of this database that belong to the
- * roles in DROP OWNED according to pg_shdepend, leaving out those for which the current user lacks
- * the owner's rights.
+ * Returns the schemas and replicated tables (ObjectAddress) of this database that belong to the roles in
+ * DROP OWNED according to pg_shdepend, leaving out those for which the current user does not have the
+ * owner's rights.
  */
 static List *
 owned_objects(const DropOwnedStmt *statement)

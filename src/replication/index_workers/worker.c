@@ -74,8 +74,8 @@ static bool has_read = false;
 /* --- tables --- */
 
 /*
- * Keeps a function of an index from getting a wrong result.  A worker would not see the applier's
- * rows, and the applier might use an index that lacks entries.  The function may catch our error, so
+ * Keeps a function of an index from getting a wrong result.  A worker would not see the applier's rows, and
+ * the applier might use an index that does not have entries.  The function may catch our error, so
  * index_row() raises it again.
  */
 void

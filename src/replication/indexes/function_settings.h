@@ -44,12 +44,11 @@ extern bool raft_index_needs_add(RaftIndexNeeds *needs, Oid index);
 extern char *raft_index_settings_get(const RaftIndexNeeds *needs);
 
 /*
- * Gives this process the settings that raft_index_settings_get() has encoded in "settings", until
- * the caller ends its GUC nesting level.  A search path among them is first reduced by
- * raft_path_filter_writers() to what is safe for the owner of "table", or is ignored if "table" is
- * NULL.  TimeZone, DateStyle and the like get fixed values if "settings" lacks them.  A value that
- * this server rejects causes only a WARNING.  Call this after raft_become_user() with
- * RAFT_RESTRICTED_READ_ONLY.
+ * Gives this process the settings that raft_index_settings_get() has encoded in "settings", until the
+ * caller ends its GUC nesting level.  A search path among them is first reduced by
+ * raft_path_filter_writers() to what is safe for the owner of "table", or is ignored if "table" is NULL.
+ * TimeZone, DateStyle and the like get fixed values if "settings" does not have them.  A value that this
+ * server rejects causes only a WARNING.  Call this after raft_become_user() with RAFT_RESTRICTED_READ_ONLY.
  *
  * Returns the search path that it has set, or NULL.  Working that out is slow, so while the table stays
  * open, pass it as "path" with the same settings; otherwise pass NULL.

@@ -304,7 +304,7 @@ catch_up_and_lock(Rebuild *rebuild)
 	raft_assert(bms_is_empty(rebuild->pages));
 }
 
-/* Adds the rows that an index lacks after raft_index_fill(), and leaves the table locked. */
+/* Adds the rows that an index does not have after raft_index_fill(), and leaves the table locked. */
 static void
 complete(Relation table, Relation index)
 {

@@ -231,12 +231,12 @@ find_ready_invalid(Relation table)
  * Clears indisready for those indexes of the table that are invalid for the whole group, not just
  * unbuilt on this node, so that they receive no rows.
  *
- * PostgreSQL inserts into an index, evaluating its expressions and checking uniqueness, as soon as
- * the index is ready.  A former leader that had begun to create or drop an index concurrently may
- * have it in that state, while the current leader does not.  If there is such an index, we lock the
- * table exclusively.  That waits until the concurrent statement has ended, so it cannot go on to
- * validate an index that lacks our rows.  We look again after the wait, because the index may have
- * become valid or been dropped meanwhile.
+ * PostgreSQL inserts into an index, evaluating its expressions and checking uniqueness, as soon as the
+ * index is ready.  A former leader that had begun to create or drop an index concurrently may have it in
+ * that state, while the current leader does not.  If there is such an index, we lock the table exclusively.
+ * That waits until the concurrent statement has ended, so it cannot go on to validate an index that does
+ * not have our rows.  We look again after the wait, because the index may have become valid or been dropped
+ * meanwhile.
  */
 void
 raft_invalid_switch_off(Relation table)

@@ -439,9 +439,9 @@ await_for_constraints(Oid table, const Node *definition)
 }
 
 /*
- * Waits for the unbuilt unique and exclusion indexes of the tables to which "root" and its
- * descendants refer by foreign keys.  When a column's type changes, ATPostAlterTypeCleanup()
- * creates these foreign keys anew.
+ * Waits for the unbuilt unique and exclusion indexes of the tables to which "root" and its descendants
+ * refer by foreign keys.  When a column's type changes, ATPostAlterTypeCleanup() creates these foreign keys
+ * again.
  */
 static void
 await_referenced(Oid root)
@@ -564,7 +564,7 @@ check_dump(Oid table)
 			(index->indrelid == table ||
 			 (!OidIsValid(table) && get_rel_relkind(index->indrelid) == RELKIND_MATVIEW)))
 			refuse("dump", &(RaftUnbuilt) {index->indexrelid, index->indrelid, false},
-				   ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would lack that index.",
+				   ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would not have that index.",
 				   "Dump another node, or retry when raft_check() no longer reports the index.");
 	}
 }

@@ -28,8 +28,8 @@ extern void raft_pressure_restart_clock(void);
 extern void raft_pressure_measure(Oid table, int rows, Size bytes);
 
 /*
- * Says that the next measurement lacks work that index workers have yet to do, and so must not lower
- * the cost.  Otherwise rows would seem cheap until the applier waits, and all writers would pass.
+ * Says that the next measurement does not have work that index workers have yet to do, and so must not
+ * lower the cost.  Otherwise rows would seem cheap until the applier waits, and all writers would pass.
  */
 extern void raft_pressure_expect_more(void);
 

@@ -4,10 +4,10 @@
  *	  What the statements of two-phase commit add to the commit order.  A reader of COMMIT can skip
  *	  this file.
  *
- * These statements are pending commits, too.  A "local prepared transaction" is the leader's own prepared transaction
- * for one that the group has prepared (src/twophase).  Local prepared transactions can be rolled back while the write
- * fence is raised, and are made again before it is lifted.  So no such statement passes a raised
- * fence, and the fence is not lifted while one of them is pending.
+ * These statements are pending commits, too.  A "local prepared transaction" is the leader's own prepared
+ * transaction for one that the group has prepared (src/twophase).  Local prepared transactions can be
+ * rolled back while the write fence is raised, and are made again before it is lifted.  So no such
+ * statement passes a raised fence, and the fence is not lifted while one of them is pending.
  *
  * Like order.c, this module is plain C, and the caller must serialize all calls.
  *
@@ -31,8 +31,8 @@ extern RaftVerdict raft_twophase_order_begin(RaftCommitOrder *order, uint32_t se
 											 const RaftCommitter *committer);
 
 /*
- * Grants the right to commit a local prepared transaction, and returns true, if the session is next in the commit order
- * and raft_twophase_order_may_share() holds.
+ * Grants the right to commit a local prepared transaction, and returns true, if the session is next in the
+ * commit order and raft_twophase_order_may_share() holds.
  *
  * Sessions that commit local prepared transactions share that right, and so share their flushes.
  * FinishPreparedTransaction() flushes before it makes anything visible, so recovery ends in a state

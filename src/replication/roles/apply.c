@@ -323,11 +323,10 @@ locks_out_administrator(Oid role, const RaftRecord *record)
  * raft.roles.  Returns true if the caller should also store the role's remaining properties, such
  * as memberships and settings.
  *
- * For a predefined role, and for RAFT_NO_ROLE (PUBLIC and ALTER ROLE ALL), stores nothing, and
- * returns true unless the predefined role is missing here.  Leaves the role unchanged, warns and
- * returns false if the record would lock out the members or this server's administrator.  If the
- * record has the bootstrap superuser's name but lacks SUPERUSER, renames the bootstrap superuser
- * and creates a new role.
+ * For a predefined role, and for RAFT_NO_ROLE (PUBLIC and ALTER ROLE ALL), stores nothing, and returns true
+ * unless the predefined role is missing here.  Leaves the role unchanged, warns and returns false if the
+ * record would lock out the members or this server's administrator.  If the record has the bootstrap
+ * superuser's name but does not have SUPERUSER, renames the bootstrap superuser and creates a new role.
  */
 static bool
 apply_role(const Applying *applying, RaftRecord *record)
@@ -378,9 +377,9 @@ apply_role(const Applying *applying, RaftRecord *record)
 }
 
 /*
- * If this server lacks the role in the record, creates it with the record's attributes, but
- * without LOGIN or a password, so that replicated objects can refer to it.  Predefined roles and
- * RAFT_NO_ROLE are never created.  Returns true if a role was created.
+ * If this server does not have the role in the record, creates it with the record's attributes, but without
+ * LOGIN or a password, so that replicated objects can refer to it.  Predefined roles and RAFT_NO_ROLE are
+ * never created.  Returns true if a role was created.
  */
 static bool
 create_placeholder_role(const RaftRecord *record)
@@ -435,9 +434,9 @@ apply_roles(const Applying *applying, const List *records)
 /* --- the database --- */
 
 /*
- * Grants CONNECT on this database to the role as which the members connect, if that role lacks the
- * privilege.  The received ACL can lack it, because the sender knows nothing of a role that only
- * this server has.
+ * Grants CONNECT on this database to the role as which the members connect, if that role does not have the
+ * privilege.  The received ACL can be missing it, because the sender knows nothing of a role that only this
+ * server has.
  */
 static void
 let_members_connect(const Applying *applying)

@@ -58,9 +58,9 @@ extern RaftRecord *raft_describe_privilege(const char *name, const char *grantor
 
 /*
  * Appends to "records" a record of kind RAFT_RECORD_PLACEHOLDER_ROLE for each role whose OID is in "roles",
- * and for each role to which any of the records refers (as owner, grantor, grantee or granted role,
- * or by a setting), recursively.  From such a record, a node that lacks the role creates it without
- * LOGIN.  Roles that have a RAFT_RECORD_ROLE in "records" are skipped.  Returns the extended list.
+ * and for each role to which any of the records refers (as owner, grantor, grantee or granted role, or by a
+ * setting), recursively.  From such a record, a node that does not have the role creates it without LOGIN.
+ * Roles that have a RAFT_RECORD_ROLE in "records" are skipped.  Returns the extended list.
  *
  * Without a snapshot, as for a log entry, the placeholder roles get only a limited number of memberships and
  * privileges in all.  A role that has too many gets none.  Then a snapshot must be active, for detoasting.

@@ -128,7 +128,7 @@ login_problem(Oid role, Oid database, bool is_changed)
 	form = RAFT_FORM(pg_authid, row);
 	until = SysCacheGetAttr(AUTHOID, row, Anum_pg_authid_rolvaliduntil, &isnull);
 	if (!form->rolcanlogin)
-		return "It would lack the LOGIN attribute.";
+		return "It would not have the LOGIN attribute.";
 	if (!isnull && DatumGetTimestampTz(until) < GetCurrentTimestamp())
 		return "Its password would have expired.";
 	if (!isnull && is_changed && !TIMESTAMP_IS_NOEND(DatumGetTimestampTz(until)))
@@ -142,9 +142,9 @@ login_problem(Oid role, Oid database, bool is_changed)
 	if (form->rolsuper)
 		return NULL;
 	if (!form->rolreplication)
-		return "It would lack the REPLICATION attribute.";
+		return "It would not have the REPLICATION attribute.";
 	if (raft_database_aclcheck(database, role, ACL_CONNECT) != ACLCHECK_OK)
-		return "It would lack the CONNECT privilege on the database.";
+		return "It would not have the CONNECT privilege on the database.";
 	return NULL;
 }
 
@@ -330,12 +330,11 @@ revokes_from_public(const GrantStmt *statement)
 }
 
 /*
- * Grants the named role, as which members connect, what it lacks on objects of this type: CONNECT on
- * the database, or the use of pg_catalog and
- * its functions.  Each grant is made as the current user, and skipped unless that user has the
- * grant option for CONNECT, or is a superuser for the others.  Does nothing if the named role is a
- * superuser, which needs no privileges, nor for a role without REPLICATION, as which the members
- * cannot connect anyway.
+ * Grants the named role, as which members connect, what it does not have on objects of this type: CONNECT
+ * on the database, or the use of pg_catalog and its functions.  Each grant is made as the current user, and
+ * skipped unless that user has the grant option for CONNECT, or is a superuser for the others.  Does
+ * nothing if the named role is a superuser, which needs no privileges, nor for a role without REPLICATION,
+ * as which the members cannot connect anyway.
  */
 static void
 grant_again(const char *name, Oid database, ObjectType type)
@@ -353,9 +352,9 @@ grant_again(const char *name, Oid database, ObjectType type)
 		raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
 
 	/*
-	 * Grant USAGE on pg_catalog if PUBLIC lacks it, without checking the role's own privileges.
-	 * The role may still have USAGE through pg_read_all_data, but it needs that membership only
-	 * for Raft snapshots, so an administrator might revoke it later.
+	 * Grant USAGE on pg_catalog if PUBLIC does not have it, without checking the role's own privileges.
+	 * The role may still have USAGE through pg_read_all_data, but it needs that membership only for Raft
+	 * snapshots, so an administrator might revoke it later.
 	 */
 	if (type == OBJECT_SCHEMA && superuser() &&
 		raft_schema_aclcheck(PG_CATALOG_NAMESPACE, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK)

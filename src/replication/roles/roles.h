@@ -8,7 +8,8 @@
  * them (raft_roles_database()).  The roles that it replicates are listed in table raft.roles.
  *
  * A "placeholder role" describes a role that is not sent in full, but that replicated objects or other
- * records refer to.  A node that lacks such a role creates it from the placeholder role, without LOGIN.
+ * records refer to.  A node that does not have such a role creates it from the placeholder role, without
+ * LOGIN.
  *
  *-------------------------------------------------------------------------
  */
@@ -77,9 +78,9 @@ extern bool raft_record_needs_full(const RaftRecord *record);
 
 /*
  * Returns a record of kind RAFT_RECORD_PLACEHOLDER_ROLE for each of the given roles (OIDs) that is not
- * listed in raft.roles as replicated, and for the roles that these refer to, for example by
- * membership.  From such a record, a node that lacks the role creates it without LOGIN.  If
- * another group governs the roles, its log index is included, even if "roles" is NIL.
+ * listed in raft.roles as replicated, and for the roles that these refer to, for example by membership.
+ * From such a record, a node that does not have the role creates it without LOGIN.  If another group
+ * governs the roles, its log index is included, even if "roles" is NIL.
  */
 extern List *raft_roles_placeholders(const List *roles);
 

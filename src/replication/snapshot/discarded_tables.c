@@ -143,9 +143,9 @@ spare_given_files(void *arg, RaftIndex index, const RaftEntry *entry)
 }
 
 /*
- * The source cannot tell whether a dropped table has given its file to another one, as with pg_repack.
- * Our own log can, if it has that entry.  So the majority that has committed the entry keeps the rows, and
- * only a node that lacks it may need a snapshot after all (take_file() in catalog/relations.c).
+ * The source cannot tell whether a dropped table has given its file to another one, as with pg_repack.  Our
+ * own log can, if it has that entry.  So the majority that has committed the entry keeps the rows, and only
+ * a node that does not have it may need a snapshot after all (take_file() in catalog/relations.c).
  */
 void
 raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)

@@ -543,11 +543,10 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 /*
  * Makes the log of a witness continue at the index where the source's log begins.
  *
- * A witness, a member with a log but no data, that joins, or that was away while entries were
- * dropped, lacks the beginning of the log.  It has no data to which those entries would apply, so
- * it needs only the index and term of the last of them, and the configuration at that point.  Its
- * log must not start later than the source's, because it may have to send the following entries to
- * a node with data.
+ * A witness, a member with a log but no data, that joins, or that was away while entries were dropped, does
+ * not have the beginning of the log.  It has no data to which those entries would apply, so it needs only
+ * the index and term of the last of them, and the configuration at that point.  Its log must not start
+ * later than the source's, because it may have to send the following entries to a node with data.
  */
 RaftIndex
 raft_install_base(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)

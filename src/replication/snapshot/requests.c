@@ -49,9 +49,9 @@ shmem_init(void *memory)
 }
 
 /*
- * Clears the description of the last installed Raft snapshot and the count of installed snapshots
- * in shared memory when the group is started anew, and sets the flag that makes the applier unlink
- * any old relation files that are still listed in raft.deferred_unlinks.
+ * Clears the description of the last installed Raft snapshot and the count of installed snapshots in shared
+ * memory when the group is started again, and sets the flag that makes the applier unlink any old relation
+ * files that are still listed in raft.deferred_unlinks.
  *
  * A request that the stopped group has left unserved would block all later ones, so it ends here.
  */

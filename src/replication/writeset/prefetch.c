@@ -57,7 +57,7 @@
 /* Prefetching for this many rows takes about as long as one read from a fast disk. */
 #define ROWS_PER_READ	32
 
-/* While we do not prefetch, we decide anew after this many rows. */
+/* While we do not prefetch, we decide again after this many rows. */
 #define SAMPLE_ROWS		64
 
 /* The most index entries of one key whose heap pages are prefetched. */

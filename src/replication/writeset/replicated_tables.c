@@ -259,8 +259,8 @@ raft_check_access_method(Oid table, Oid method)
 }
 
 /*
- * Locks a table in the given mode, and creates its four capture triggers if it still exists, is an
- * ordinary replicated table, and lacks them.  Returns true if it has created them.
+ * Locks a table in the given mode, and creates its four capture triggers if it still exists, is an ordinary
+ * replicated table, and does not have them.  Returns true if it has created them.
  */
 static bool
 begin_locked(Oid oid, LOCKMODE mode)

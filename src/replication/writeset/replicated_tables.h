@@ -41,17 +41,17 @@ extern bool raft_is_captured(Oid table);
 extern List *raft_replicated_tables(void);
 
 /*
- * Creates the capture triggers, which record a table's writes, if the relation is an ordinary
- * replicated table that lacks them.  Returns true if it has created them; ShareRowExclusiveLock,
- * which locks out the table's writers, is then held until the transaction ends.  Raises ERROR
- * 0A000 if the table needs the triggers but is not stored as a heap.  Checks no privileges.
+ * Creates the capture triggers, which record a table's writes, if the relation is an ordinary replicated
+ * table that does not have them.  Returns true if it has created them; ShareRowExclusiveLock, which locks
+ * out the table's writers, is then held until the transaction ends.  Raises ERROR 0A000 if the table needs
+ * the triggers but is not stored as a heap.  Checks no privileges.
  */
 extern bool raft_replicated_begin(Oid table);
 
 /*
- * Creates the capture triggers of an ordinary replicated table that lacks them, like
- * raft_replicated_begin(), but takes only ShareUpdateExclusiveLock, which admits writers.  A
- * writer that has locked the table before the caller commits may not see the triggers.
+ * Creates the capture triggers of an ordinary replicated table that does not have them, like
+ * raft_replicated_begin(), but takes only ShareUpdateExclusiveLock, which admits writers.  A writer that
+ * has locked the table before the caller commits may not see the triggers.
  */
 extern void raft_replicated_begin_concurrently(Oid table);
 

@@ -100,7 +100,7 @@ struct RaftSearch
 	 */
 	bool		is_exhausted;
 
-	bool		has_missed;		/* a change is postponed because the index lacks its row */
+	bool		has_missed;		/* a change is postponed because the index does not have its row */
 	char	   *missed_key;		/* see raft_search_missed_key(); in postponed_context */
 
 	/* TID of the row that raft_search_find() found last; invalid after raft_search_restart(). */

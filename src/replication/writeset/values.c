@@ -361,9 +361,9 @@ raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo 
 }
 
 /*
- * Returns an encoding of a value whose kind is not RAFT_KIND_PLAIN, such as an array, by which it
- * can be compared bytewise.  The stored bytes will not do: a composite value may lack the most
- * recently added fields, for example.
+ * Returns an encoding of a value whose kind is not RAFT_KIND_PLAIN, such as an array, by which it can be
+ * compared bytewise.  The stored bytes will not do: a composite value may be missing the most recently
+ * added fields, for example.
  */
 static StringInfoData
 normalize(const RaftCodec *codec, Datum value)

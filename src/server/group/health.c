@@ -44,7 +44,7 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 	else if (peer->health == RAFT_UNAVAILABLE)
 		appendStringInfoString(text, "cannot serve clients.");
 	else if (!peer->keeps_up && peer->match < status->last)
-		appendStringInfo(text, "lacks %llu entries.",
+		appendStringInfo(text, "is missing %llu entries.",
 						 (unsigned long long) (status->last - peer->match));
 	else if (status->no_successor && peer->is_ready && peer->health < RAFT_INDEXING)
 		appendStringInfoString(text, "would have no majority without the leader.");

@@ -368,7 +368,7 @@ raft_log_extend(RaftLogShared *shared)
 		ereport(WARNING,
 				(errcode(error->sqlerrcode),
 				 errmsg("the Raft log cannot grow: %s", error->message),
-				 errdetail("Entries that a member lacks are dropped, and that member will need a snapshot.")));
+				 errdetail("Entries that a member does not have are dropped, and that member will need a snapshot.")));
 	return error == NULL;
 }
 

@@ -508,7 +508,7 @@ append_progress(StringInfo text, RaftGroup *group, const RaftGroupStatus *status
 		return;
 	if (peer->match > 0)
 	{
-		appendStringInfo(text, " and lacks %llu entries",
+		appendStringInfo(text, " and is missing %llu entries",
 						 (unsigned long long) (status->last - Min(peer->match, status->last)));
 		return;
 	}

@@ -215,18 +215,18 @@ raft_describe_retention(RaftGroup *group, const RaftRetention *retention)
 	char	   *name = retention->by == 0 ? NULL : raft_group_member_name(group, retention->by);
 
 	if (name == NULL && retention->from == 0)
-		return pstrdup("No member lacks entries now.");
+		return pstrdup("No member is missing entries now.");
 	if (name == NULL)
-		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
+		return psprintf("Some member does not have entries from index %llu on; the leader knows which.",
 						(unsigned long long) retention->from);
 	if (retention->from == 0)
-		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it lacks is unknown.",
+		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it does not have is unknown.",
 						name, timestamptz_to_str(retention->since));
 	if (retention->by == group->node_id)
 		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
 						name, (unsigned long long) retention->from,
 						timestamptz_to_str(retention->since));
-	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
+	return psprintf("Node \"%s\" does not have the entries from index %llu on, and has confirmed nothing since %s.",
 					name, (unsigned long long) retention->from,
 					timestamptz_to_str(retention->since));
 }

@@ -121,7 +121,7 @@ index_on_time(Relation relation)
 	}
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("table \"%s.requests\" lacks an index", RAFT_SCHEMA)));
+			 errmsg("table \"%s.requests\" does not have an index", RAFT_SCHEMA)));
 }
 
 void

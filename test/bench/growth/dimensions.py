@@ -303,7 +303,7 @@ class OldSnapshot(Dimension):
     operations = {name: commits(kind) for name, kind in kinds.items()}
 
     def grow(self, system, old, new):
-        """Begins anew, since the last failover has ended the snapshots.  Each kind makes all its commits."""
+        """Begins again, since the last failover has ended the snapshots.  Each kind makes all its commits."""
         if old:
             system.sql("ALTER SUBSCRIPTION news DISABLE", "ALTER SUBSCRIPTION news SET (slot_name = NONE)",
                        'DROP SUBSCRIPTION news', 'TRUNCATE news')

@@ -146,7 +146,7 @@ def batch_writers(leader):
 
 
 def replay_lag(follower, client):
-    """Returns how long ago the first row of the client was acknowledged that a follower lacks.
+    """Returns how long ago the first row of the client was acknowledged that a follower does not have.
 
     Followers show transactions in the order of their commits, so this is the lag of all tables.
     It relies on nothing that raft_pg says about itself.

@@ -124,7 +124,7 @@ def longest_pause(clients, since):
 
 
 def lost_rows(cluster, clients):
-    """Counts the acknowledged rows that the leader lacks, once both other nodes follow it."""
+    """Counts the acknowledged rows that the leader does not have, once both other nodes follow it."""
     leader, _ = cluster.wait_until_healthy()
     lost = 0
     for client in clients:

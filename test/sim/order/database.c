@@ -76,7 +76,7 @@ database_record(Database *database, uint64_t transaction, Applied applied)
 										  .applied = applied});
 }
 
-/* Like database_record(), for a session.  "applied" may lack the local prepared transactions that others commit. */
+/* Like database_record(), for a session.  "applied" may not have the local prepared transactions that others commit. */
 void
 database_record_entry(Database *database, uint64_t transaction, RaftIndex index, Applied applied)
 {

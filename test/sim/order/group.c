@@ -244,7 +244,7 @@ receive(const Server *peer, RaftIndex index, Entry entry)
 	return entry;
 }
 
-/* The leader sends a peer the entries that it lacks, at most so many. */
+/* The leader sends a peer the entries that it does not have, at most so many. */
 void
 server_send(World *world, Server *leader, Server *peer, uint32_t max)
 {

@@ -331,7 +331,7 @@ finish(Server *server, const Session *session)
 		raft_twophase_order_finish(server->order, session->number);
 }
 
-/* PostgreSQL commits: this can still fail, for lack of memory for instance. */
+/* PostgreSQL commits: this can still fail, with too little memory for instance. */
 static void
 record_commit(World *world, Server *server, Session *session)
 {

@@ -385,7 +385,7 @@ struct World
 	uint64_t	transactions;
 	Transaction **all;			/* by number - 1 */
 	size_t		all_capacity;
-	uint32_t	fail_percent;	/* of commits, for lack of memory */
+	uint32_t	fail_percent;	/* of commits, with too little memory */
 	uint32_t	interrupt_permille; /* of steps of a waiting session */
 	uint32_t	twophase_percent;	/* of transactions */
 	uint32_t	no_room_percent;	/* of attempts to make a local prepared transaction */

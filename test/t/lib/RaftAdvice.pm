@@ -7,7 +7,7 @@ RaftAdvice - checks what the servers say in the middle of a task of the manual
 
 =head1 SYNOPSIS
 
-  RaftAdvice::check($cluster, 'Add a node', 2);
+  RaftAdvice::check($cluster, 'Add a server', 2);
 
 =head1 DESCRIPTION
 
@@ -29,9 +29,9 @@ my %next_steps = (
 
 	# An empty server is to be started, or a name to be taken out of raft_pg.members.
 	(   map { $_ => ['no member'] } 'Start three servers from settings',
-		'From one server to three', 'Add a node', 'Add a witness', 'Leave the group',
+		'From one server to three', 'Add a server', 'Add a witness', 'Leave the group',
 		'When a majority is lost', 'Rebuild the group'),
-	'Remove a node'     => [ 'no member',   'removed' ],
+	'Remove a server'     => [ 'no member',   'removed' ],
 	'Change an address' => [ 'unreachable', 'no leader', 'no member', 'failed' ],
 	'Restore'           => [ 'no member',   'in recovery', 'failed' ],
 

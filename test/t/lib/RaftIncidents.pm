@@ -185,7 +185,7 @@ sub move
 	return 1;
 }
 
-# Jobs rebuild indexes without a break, one of which followers build slowly, while the leader is to hand over.
+# Jobs rebuild indexes without a break, one of which followers build slowly, while the leader is to transfer the leadership.
 sub switch_over_beside_jobs
 {
 	my @rebuilds = ('REINDEX TABLE rebuilt', 'ALTER TABLE rebuilt ALTER id TYPE int USING id + 0');
@@ -208,7 +208,7 @@ sub switch_over_beside_jobs
 	  && $cluster->define(RaftIndexes::drop_indexes(['rebuilt'], ['small']));
 }
 
-# Sends a command, and keeps its backend from running while the leader is to hand over.  Returns what is wrong.
+# Sends a command, and keeps its backend from running while the leader is to transfer the leadership.  Returns what is wrong.
 sub switch_over_beside
 {
 	my ($command, @login) = @_;
@@ -252,7 +252,7 @@ sub switch_over_beside_commands
 # Connects to the slots that only the script reads.  Returns the sessions when all slots are in use.
 sub use_all_slots
 {
-	# A leader that has joined since a consumer has last read hands over, but only after ten election timeouts.
+	# A leader that has joined since a consumer has last read transfers the leadership, but only after ten election timeouts.
 	$cluster->wait_until(
 		'a leader that can serve all slots',
 		sub { $cluster->value(leader(), 'SELECT 1 FROM raft.unserved_slots() HAVING count(*) = 0') }

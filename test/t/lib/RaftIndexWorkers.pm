@@ -49,7 +49,7 @@ sub lower_thresholds
 
 my @tables = map { "indexed$_" } 1 .. 3;
 
-# Returns a line that creates the tables anew, and deals the access methods out to them.
+# Returns a line that creates the tables again, and deals the access methods out to them.
 sub create
 {
 	my $turn = 0;

@@ -179,7 +179,7 @@ our @create = map { s/\s+/ /gr } q{CREATE FUNCTION public.slow_wait(other text) 
 	CREATE INDEX ON public.slow_first (public.slow_key(id, 'public.slow_second'));
 	CREATE INDEX ON public.slow_second (public.slow_key(id, 'public.slow_first'))};
 
-# Nothing else updates these rows, since that would give them the index entries that they may lack.
+# Nothing else updates these rows, since that would give them the index entries that they may not have.
 # The comment tells slow_wait() about the update, without a lock that could cause a deadlock.
 our $update = join '; ',
   (map { "UPDATE public.slow_$_ SET id = -id WHERE id BETWEEN 2 AND 20" } qw(first second)),

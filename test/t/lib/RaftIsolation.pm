@@ -195,7 +195,7 @@ sub order_list
 		$place->{$element} = @$versions;
 		$last = $element;
 	}
-	$self->report('torn', "$key lacks $_") foreach grep { !$place->{$_} } sort keys %written;
+	$self->report('torn', "$key is missing $_") foreach grep { !$place->{$_} } sort keys %written;
 	return;
 }
 

@@ -60,7 +60,7 @@ sub write_password_file
 	return;
 }
 
-# Stores the members' password as with scram_iterations = 1, which PostgreSQL 15 lacks (RFC 5802, section 3).
+# Stores the members' password as with scram_iterations = 1, which PostgreSQL 15 is missing (RFC 5802, section 3).
 # With 4096 iterations, their logins take a sixth of a short script's processor time.
 sub hash_password_once
 {

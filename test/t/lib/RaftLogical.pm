@@ -205,7 +205,7 @@ sub ask
 	my $result;
 
 	# After a lost connection, its backend may still have the slot.  And a leader that has had a snapshot
-	# since the late consumer has last read must first hand over, as the error's hint says.
+	# since the late consumer has last read must first transfer the leadership, as the error's hint says.
 	local @RaftCluster::planted =
 	  (@RaftCluster::planted, '55006 .* slot .* is active', '55000 .* slot "late" needs');
 	$self->{cluster}->retry(

@@ -9,7 +9,7 @@ RaftManual - executes the tasks in doc/ as printed
 
   my $leader = RaftManual::start($cluster);
   RaftManual::follow($cluster, 'c', 'Join again', $leader);
-  RaftManual::perform($cluster, 'Add a node', 'the new server' => 'd');
+  RaftManual::perform($cluster, 'Add a server', 'the new server' => 'd');
 
 =head1 DESCRIPTION
 
@@ -188,10 +188,10 @@ sub nodes_at
 	my ($cluster, $place, %places) = @_;
 
 	return ref $places{$place} ? $places{$place}->() : $places{$place} if $places{$place};
-	return $cluster->names                              if $place =~ /^every (node|server)$/;
+	return $cluster->names                              if $place =~ /^every server$/;
 	return $cluster->wait_leader                        if $place eq 'the leader';
 	return ($cluster->names)[0]                         if $place eq 'the clients';
-	return ($cluster->others($cluster->wait_leader))[0] if $place =~ /^(any node|a follower)$/;
+	return ($cluster->others($cluster->wait_leader))[0] if $place =~ /^(any server|a follower)$/;
 	die "the test does not say which node is \"$place\"";
 }
 

@@ -56,7 +56,7 @@ sub start_with_groups
 		my $has_started = sub {
 			my $state = $cluster->value($name, "SELECT coalesce(($query), 'started')");
 
-			# A server that is joining or has left may lack the database, or the extension in it.
+			# A server that is joining or has left may not have the database, or the extension in it.
 			return $cluster->attempt($name, $query) =~ /^(3D000|42883|42P01|57P03)/ if !$state;
 			$cluster->value($name, 'SELECT raft_start()') if $state eq 'paused';
 			return $state eq 'started';
@@ -243,7 +243,7 @@ sub begin_change
 }
 
 # Proposes commands that leave nothing behind, until the other members have dropped entries that this
-# stopped one lacks.
+# stopped one does not have.
 sub wrap_log
 {
 	my ($away) = @_;

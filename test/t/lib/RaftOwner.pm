@@ -30,7 +30,7 @@ use RaftDatabases;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-# With the default settings, a leader that applies nothing hands over after about four seconds.
+# With the default settings, a leader that applies nothing transfers the leadership after about four seconds.
 my $long_seconds = 7;
 
 my @changes = (

@@ -119,7 +119,7 @@ sub accept_login
 	return;
 }
 
-# After accept_login(), tells a node that wants to found this group that we are an empty member.
+# After accept_login(), tells a node that wants to bootstrap this group that we are an empty member.
 sub answer_initial_member
 {
 	my ($self, $name, $group, $major_version) = @_;

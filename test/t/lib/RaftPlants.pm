@@ -117,7 +117,7 @@ sub wait_no_error
 		});
 }
 
-# Returns the ids of the rows that this outcast has committed in "app", and that the group therefore lacks.
+# Returns the ids of the rows that this outcast has committed in "app", and that the group therefore does not have.
 sub stray_rows { return @{ delete $strays{ $_[0] } // [] }; }
 
 # --- findings ---

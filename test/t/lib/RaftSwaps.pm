@@ -31,7 +31,7 @@ Once a row has shown that a swap has taken effect, that holds for all later logi
 =item * Each swap begins where the last one has ended, and no session sees a part of one.  One from
 "postgres" also inserts a row, which exists if and only if the swap has taken effect.
 
-=item * A copy has the rows that were acknowledged before its statement, and none that its template lacks
+=item * A copy has the rows that were acknowledged before its statement, and none that its template does not have
 or that were sent after it.  It takes writes.  A statement that is refused leaves no copy.
 
 =back
@@ -462,12 +462,12 @@ sub faults_of_copy
 	{
 		my $is_there = delete $has{ $write->{note} };
 
-		push @found, "$what is stale: it lacks $write->{note}"
+		push @found, "$what is stale: it is missing $write->{note}"
 		  if !$is_there && ($write->{end} // $never) < $copy->{begin};
 		push @found, "$what has the later row $write->{note}"
 		  if $is_there && $write->{sent} > $copy->{end};
 	}
-	return @found, map { "$what has $_, which its template lacks" } sort keys %has;
+	return @found, map { "$what has $_, which its template does not have" } sort keys %has;
 }
 
 # Returns the origin and the notes that a member has under a name.
@@ -563,7 +563,7 @@ sub check_the_check
 	$self->record_copy(name => $is_blue ? 'blue' : 'green', begin => now(), verdict => 'ok');
 	return like(
 		join("\n", $self->violations($member)),
-		qr/^\w: a copy of \w+ is stale: it lacks $$-\d+$/m,
+		qr/^\w: a copy of \w+ is stale: it is missing $$-\d+$/m,
 		'the check finds a planted stale copy of a database');
 }
 

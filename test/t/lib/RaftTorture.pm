@@ -222,7 +222,7 @@ sub start_clients
 	return %clients, overlaps => RaftOverlaps->start($cluster, %progress);
 }
 
-# Starts migrations on the tables that this round's clients write.  They may lack room only if the round has a
+# Starts migrations on the tables that this round's clients write.  They may not have room only if the round has a
 # small log, or fills a disk.
 sub start_migrations
 {

@@ -106,7 +106,7 @@ SELECT format('SELECT %L || %s FROM (SELECT %s FROM %I WHERE %s %s) r',
 
 -- A hint may be set without a reason, but must be set if there is one.  For VACUUM, an index that is
 -- not ready is none.
-SELECT DISTINCT format('pg_class %s lacks %s', oid, hint)
+SELECT DISTINCT format('pg_class %s is missing %s', oid, hint)
     FROM pg_class JOIN (SELECT indrelid, 'relhasindex' FROM pg_index WHERE indisready
                         UNION ALL SELECT ev_class, 'relhasrules' FROM pg_rewrite
                         UNION ALL SELECT tgrelid, 'relhastriggers' FROM pg_trigger

@@ -3,7 +3,7 @@
  * wraparound.c
  *	  Functions that take a running server to the limits at which it stops assigning ids.
  *
- * The limits hold until VACUUM or a restart computes them anew.
+ * The limits hold until VACUUM or a restart computes them again.
  *
  *-------------------------------------------------------------------------
  */

@@ -504,7 +504,7 @@ change_removal(Sim *sim)
 		solo_tick(solo);
 	ack = solo_ack(3, 2, last - 1);
 	solo_receive(solo, ack);
-	sim_check(sim, solo->status.n_peers == 2, "one that lacks the last configuration is forgotten");
+	sim_check(sim, solo->status.n_peers == 2, "one that does not have the last configuration is forgotten");
 	for (RaftTime end = solo->now + 3 * SOLO_TIMEOUT; solo->now < end;)
 	{
 		solo_tick(solo);
@@ -515,7 +515,7 @@ change_removal(Sim *sim)
 }
 
 /*
- * Entries that a removed member lacks are kept until its removal is committed, because
+ * Entries that a removed member does not have are kept until its removal is committed, because
  * the next leader may undo it.
  */
 static void
@@ -532,7 +532,7 @@ change_keeps_log(Sim *sim)
 	next.n = 2;
 	sim_check(sim, !is_refused(&group, &next), "a learner cannot go");
 	solo_receive(solo, solo_ack(2, 2, solo->status.last - 1));
-	sim_check(sim, solo->status.floor == kept, "what the removed one lacks is dropped too early");
+	sim_check(sim, solo->status.floor == kept, "what the removed one does not have is dropped too early");
 	solo_receive(solo, solo_ack(2, 2, solo->status.last));
 	solo_durable(solo);
 	sim_check(sim, solo->status.floor == solo->status.last, "it is kept for ever");
@@ -551,7 +551,7 @@ change_leader_resigns(Sim *sim)
 			  !solo->status.removed, "it counts itself, or gives up early");
 	solo_receive(solo, solo_ack(3, 2, solo->status.last));
 	sim_check(sim, solo->status.commit == solo->status.last && solo->status.removed &&
-			  solo_sent(solo, RAFT_MSG_TRANSFER, 0) != NULL, "it does not hand over");
+			  solo_sent(solo, RAFT_MSG_TRANSFER, 0) != NULL, "it does not transfer the leadership");
 	solo_hear_only(solo, solo_ack(2, 2, solo->status.last));
 	sim_check(sim, solo->status.role == RAFT_FOLLOWER, "it leads on when nobody takes over");
 	for (int i = 0; i < 5; i++)

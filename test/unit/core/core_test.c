@@ -793,7 +793,7 @@ core_first_after_compaction(Sim *sim)
 }
 
 /*
- * Members were restored from old clones, and elected a leader that lacks entries that are
+ * Members were restored from old clones, and elected a leader that does not have entries that are
  * committed here.  If we agree with its heartbeat, that says nothing about later entries.
  */
 static void
@@ -810,7 +810,7 @@ core_leader_misses_committed(Sim *sim)
 	solo_receive(&solo, solo_append(2, 1, 1, 2, NULL, 0));
 	solo_durable(&solo);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 1,
-			  "entries are acknowledged that the leader may lack");
+			  "entries are acknowledged that the leader may not have");
 	expect_stop(sim, solo_receive(&solo, conflict), "first > core->commit");
 }
 

@@ -131,14 +131,14 @@ forward_refused(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	receive(&solo, 3, 2, 11, 1);
 	sim_check(sim, is_refused(&solo, 3, RAFT_REFUSED_TRANSFER),
-			  "a leader that hands over places it");
+			  "a leader that transfers the leadership places it");
 	receive(&solo, 3, 3, 11, 1);
 	solo_durable(&solo);
 	sim_check(sim, is_refused(&solo, 3, RAFT_REFUSED_NOT_LEADER),
 			  "one that does not lead places it");
 }
 
-/* A witness leads only to hand over.  Until it can, it takes no proposals, and answers no reads. */
+/* A witness leads only to transfer the leadership.  Until it can, it takes no proposals, and answers no reads. */
 static void
 forward_to_witness(Sim *sim)
 {

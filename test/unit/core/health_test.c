@@ -121,7 +121,7 @@ health_follows_replay_lag(Sim *sim)
 	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_HEALTHY, "it lags with nothing to apply");
 }
 
-/* It lets a healthier member go first, but not for ever, nor if that one lacks its entries. */
+/* It lets a healthier member go first, but not for ever, nor if that one does not have its entries. */
 static void
 health_defers_campaign(Sim *sim)
 {
@@ -147,7 +147,7 @@ health_defers_campaign(Sim *sim)
 	request.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, request);
 	sim_check(sim, time_to_campaign(&solo) <= 100 * MS,
-			  "it defers to a candidate that lacks its entries");
+			  "it defers to a candidate that does not have its entries");
 
 	hear_commit(&solo, 1, true);
 	apply(&solo, 1, false);
@@ -156,7 +156,7 @@ health_defers_campaign(Sim *sim)
 			  "it defers although it has recovered");
 }
 
-/* A leader that serves nobody hands over at once, but only to a peer that is better off. */
+/* A leader that serves nobody transfers the leadership at once, but only to a peer that is better off. */
 static void
 health_moves_the_lead(Sim *sim)
 {
@@ -203,7 +203,7 @@ health_spares_a_serving_leader(Sim *sim)
 	for (RaftIndex visible = 6; visible < 26; visible++)
 	{
 		sim_check(sim, !transfers_within(&solo, SOLO_TIMEOUT / 2, 30, RAFT_HEALTHY),
-				  "it hands over too soon");
+				  "it transfers the leadership too soon");
 		apply(&solo, visible, false);
 	}
 	sim_check(sim, transfers_within(&solo, 2 * MAX_LAG, 30, RAFT_HEALTHY),
@@ -219,11 +219,11 @@ health_moves_a_halted_leader(Sim *sim)
 	sim_check(sim, !transfers_within(&solo, 5 * T, 5, RAFT_HEALTHY),
 			  "to a peer that has not applied the entry either");
 	sim_check(sim, !transfers_within(&solo, SOLO_TIMEOUT - MS, 6, RAFT_HEALTHY),
-			  "it hands over too soon");
+			  "it transfers the leadership too soon");
 	sim_check(sim, transfers_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it leads on");
 }
 
-/* A leader that cannot serve clients hands over to a healthy peer, although that has applied less. */
+/* A leader that cannot serve clients transfers the leadership to a healthy peer, although that has applied less. */
 static void
 health_moves_an_unavailable_leader(Sim *sim)
 {
@@ -282,7 +282,7 @@ health_spares_a_starting_leader(Sim *sim)
 			  "a new leader takes its own start for lag");
 }
 
-/* A peer that lacks an index is not ready, unless waiting could not find a better one. */
+/* A peer that does not have an index is not ready, unless waiting could not find a better one. */
 static void
 health_counts_indexes(Sim *sim)
 {
@@ -390,7 +390,7 @@ health_limits_proposals(Sim *sim)
 /*
  * Returns the ids of the peers that can take over from node 1, as digits.  "members" has a letter
  * for each node: v = voter, w = witness, l = learner, d = voter that is down, u = unavailable voter,
- * s = voter that lacks entries; in a joint configuration, v = incoming, o = outgoing, b = both.
+ * s = voter that does not have entries; in a joint configuration, v = incoming, o = outgoing, b = both.
  * "cuts" has a pair like "23" for each node 2 that does not reach a node 3.
  */
 static const char *

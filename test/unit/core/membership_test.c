@@ -440,7 +440,7 @@ membership_former_session(Sim *sim)
 	late.round = solo_must_send(&solo, RAFT_MSG_APPEND, 2)->round;
 	change_members(&solo, (const RaftMember[]) {IS(1, V), IS(3, V)}, 2);
 	change_members(&solo, three, 3);
-	sim_check(sim, peers[0].id == 2 && peers[0].match == 0, "it does not begin anew");
+	sim_check(sim, peers[0].id == 2 && peers[0].match == 0, "it does not begin again");
 
 	solo_receive(&solo, late);
 	sim_check(sim, peers[0].match == 0 && peers[0].contact == 0,

@@ -200,7 +200,7 @@ read_refused(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	solo_receive(&solo, request);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0,
-			  "a leader that hands over takes a read");
+			  "a leader that transfers the leadership takes a read");
 	read_at(&solo, FIRST_CONTEXT);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 0, "it takes one of its own clients");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_FAILED, .u.op = solo.written});

@@ -75,7 +75,7 @@ lesson_snapshot_is_ahead(Sim *sim)
 	solo_receive(&solo, first_append(1, 5, 1, 5));
 	installed(&solo, 8, 1, 1);
 	write = solo_action(&solo, RAFT_ACTION_WRITE);
-	sim_check(sim, write != NULL && write->u.write.base == 8, "the log does not begin anew");
+	sim_check(sim, write != NULL && write->u.write.base == 8, "the log does not begin again");
 	check_log(&solo, 9, 8, 8);
 	sim_check(sim, solo.status.applied == 8 && solo.status.durable == 8,
 			  "what is installed is not applied");
@@ -193,7 +193,7 @@ peer(const Solo *solo, RaftNodeId id)
 }
 
 /*
- * The leader drops entries that a peer lacks.  The peer costs only heartbeats until its
+ * The leader drops entries that a peer does not have.  The peer costs only heartbeats until its
  * log can be joined with the leader's.
  */
 static void
@@ -211,7 +211,7 @@ lesson_peer_without_entries_costs_heartbeats(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 6});
 	sim_check(sim, peer(&solo, 3)->state == RAFT_SNAPSHOT &&
 			  peer(&solo, 2)->state == RAFT_REPLICATE,
-			  "a peer that lacks what was dropped is not known as such");
+			  "a peer that does not have what was dropped is not known as such");
 
 	solo_propose(&solo, 1);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 3) == NULL, "it is sent entries");

@@ -43,7 +43,7 @@ transfer_brings_up_to_date(Sim *sim)
 	solo_propose(&solo, 1);
 	transfer(&solo, 2);
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 2 &&
-			  solo_sent(&solo, RAFT_MSG_TRANSFER, 2) == NULL, "one that lacks an entry is to lead");
+			  solo_sent(&solo, RAFT_MSG_TRANSFER, 2) == NULL, "one that does not have an entry is to lead");
 	solo_propose(&solo, 1);
 	sim_check(sim, is_refused(&solo, RAFT_REFUSED_TRANSFER), "more is proposed meanwhile");
 	solo_receive(&solo, solo_ack(2, 2, 3));
@@ -192,7 +192,7 @@ transfer_resigns(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it leads on");
 	resign(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL,
-			  "one that does not lead hands over");
+			  "one that does not lead transfers the leadership");
 
 	solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_TRANSFER, .from = 2, .term = 2, .round = 1,

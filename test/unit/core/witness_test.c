@@ -62,7 +62,7 @@ campaigns(Solo *solo)
 	return false;
 }
 
-/* A witness campaigns only if it has refused a member that lacks its entries. */
+/* A witness campaigns only if it has refused a member that does not have its entries. */
 static void
 witness_campaigns_when_needed(Sim *sim)
 {
@@ -74,11 +74,11 @@ witness_campaigns_when_needed(Sim *sim)
 	sim_check(sim, !campaigns(&solo), "it campaigns against one that can win");
 
 	asked = solo.now;
-	sim_check(sim, !ask(&solo, 2, 2), "a log that lacks an entry gets the vote");
+	sim_check(sim, !ask(&solo, 2, 2), "a log that does not have an entry gets the vote");
 	solo.now += 50 * MS;
-	sim_check(sim, !ask(&solo, 3, 2), "another log that lacks an entry gets the vote");
+	sim_check(sim, !ask(&solo, 3, 2), "another log that does not have an entry gets the vote");
 	sim_check(sim, campaigns(&solo) && solo.now <= asked + 100 * MS,
-			  "nobody brings the entry that the others lack");
+			  "nobody brings the entry that the others do not have");
 
 	solo_receive(&solo, solo_append(1, 3, 1, 1, NULL, 0));
 	sim_check(sim, !campaigns(&solo), "it campaigns again after it heard a leader");
@@ -116,7 +116,7 @@ lead(Sim *sim)
 	return solo;
 }
 
-/* It takes no proposals, and hands over to the first data node that has all entries. */
+/* It takes no proposals, and transfers the leadership to the first data node that has all entries. */
 static void
 witness_transfers_leadership(Sim *sim)
 {
@@ -128,9 +128,9 @@ witness_transfers_leadership(Sim *sim)
 	solo_receive(&solo, solo_ack(4, 2, 4));
 	solo_receive(&solo, solo_ack(2, 2, 3));
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL,
-			  "it hands over to one that cannot lead");
+			  "it transfers the leadership to one that cannot lead");
 	solo_receive(&solo, solo_ack(2, 2, 4));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it does not hand over");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it does not transfer the leadership");
 }
 
 /* A witness drops entries that a leader has dropped, and those that every member has. */

@@ -45,7 +45,7 @@ typedef struct Figures
 	RaftTime	wait;			/* the longest */
 } Figures;
 
-/* Begins anew, with so many writers whose transactions have this cost. */
+/* Begins again, with so many writers whose transactions have this cost. */
 static void
 begin(int n_writers, uint64_t cost)
 {

@@ -195,8 +195,8 @@ raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task, const c
 }
 
 /*
- * Reads a string that an inspector has written with send_string(), and makes it valid in our encoding.  The
- * database's name has no particular encoding, so we leave it unchanged where it occurs in the string.
+ * Reads a string that an inspector has written with send_string(), and makes it valid in our encoding.  A string
+ * that equals the database's name is left unchanged, since such a name has no particular encoding.
  */
 static char *
 receive_string(StringInfo message, const RaftInspector *inspector)

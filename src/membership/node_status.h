@@ -32,9 +32,9 @@ extern bool raft_node_is_formed(const RaftNodeRow *row);
  * Tells the starter worker of another server whether this database belongs to a group.  Returns one
  * of:
  *
- *	"empty"		it has neither a node nor objects, so it can found a group
+ *	"empty"		it has neither a node nor objects, so it can bootstrap a group
  *	"data"		it has no node, but it has objects or has left a group
- *	"forming"	its node does not know yet that the first members have formed their group
+ *	"forming"	its node does not know yet that the initial members have formed their group
  *	"formed"	its group was formed, but the node has no contact with a leader or majority
  *	"working"	its group was formed and has a leader
  *

@@ -435,8 +435,8 @@ has_own_log(void)
 
 /*
  * Does the current database's part of raft_recover().  We also recover a database that was about to be dropped;
- * the reconciler worker then cancels that drop.  A database that is alone and has no log needs nothing, since it
- * is about to begin its group.
+ * the reconciler worker then cancels that drop.  We do not warn about a database that is alone and has no log,
+ * since it is about to begin its group.
  */
 void
 raft_recover_database(RaftCall *call)

@@ -18,9 +18,8 @@
  * Returns the range of the random delay that is added to the election timeout.
  *
  * If the range is not much longer than an election, nodes time out together again and again, and
- * split the votes each time.  But the whole delay adds to the time of a failover.  And the range need not grow
- * with the election timeout: a user who raises that to outlast pauses of the network does not make elections any
- * slower.
+ * split the votes each time.  But the whole delay adds to the time of a failover.  So we use only a fraction of a
+ * long election timeout: a user raises that to outlast pauses of the network, not because elections take longer.
  */
 static RaftTime
 random_range(const RaftCore *core)

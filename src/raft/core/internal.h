@@ -29,20 +29,20 @@
 
 #define RAFT_NEVER	UINT64_MAX
 
-/* Assertions of a core or a trail, its "owner", which identifies the host. */
+/* An assertion that is always checked. "owner" is a RaftCore or a RaftTrail, whose "host" identifies the node. */
 #define raft_assert(owner, condition) \
 	do { \
 		if (!(condition)) \
 			raft_host_panic((owner)->host, __FILE__, __LINE__, #condition); \
 	} while (0)
 
-/* The terms of the entries first .. last, and of the entry before them. */
+/* The "trail" of a log: the terms of the entries first .. last, and of the entry before them (see trail.c). */
 typedef struct RaftTrail
 {
-	void	   *host;			/* of the core */
-	RaftIndex	first;			/* >= 1 */
-	RaftIndex	last;			/* >= first - 1 */
-	RaftTerm	base_term;		/* of entry first - 1 */
+	void	   *host;			/* same as RaftCore.host */
+	RaftIndex	first;			/* first log index; >= 1 */
+	RaftIndex	last;			/* last log index; >= first - 1 */
+	RaftTerm	base_term;		/* term of entry first - 1 */
 	uint32_t	n_runs;			/* runs cover first .. last, terms ascend strictly */
 	RaftRun		runs[RAFT_MAX_RUNS];
 } RaftTrail;
@@ -51,8 +51,8 @@ typedef struct RaftTrail
 typedef struct RaftInflight
 {
 	uint32_t	start;
-	uint32_t	count;			/* <= settings.max_inflight */
-	uint64_t	bytes;			/* total */
+	uint32_t	count;			/* number of appends; <= settings.max_inflight */
+	uint64_t	bytes;			/* their total size */
 	struct
 	{
 		RaftIndex	last;		/* last index of the append */
@@ -60,28 +60,34 @@ typedef struct RaftInflight
 	}			item[RAFT_MAX_INFLIGHT];
 } RaftInflight;
 
-/* What a removed member has been sent. */
+/* The leader's progress in telling a removed member of its removal. */
 typedef struct RaftRemoval
 {
-	RaftIndex	config;			/* index of the configuration that removed it */
-	RaftTime	until;			/* the leader stops telling it then */
-	uint64_t	round;			/* first append that said that the removal is committed; 0 = none
-								 * yet */
+	RaftIndex	config;			/* log index of the configuration that removed the member */
+	RaftTime	until;			/* when the leader gives up telling it */
+	uint64_t	round;			/* round number of the first append that said that the removal is committed; 0 =
+								 * none yet */
 } RaftRemoval;
 
-/* Reads of one node: the newest contexts, which stand for all earlier ones.  0 = none */
+/*
+ * The reads of one node that wait for a read index.  The host numbers its reads with "contexts"; we store only the
+ * newest, which stands for all earlier ones.  0 = none.
+ */
 typedef struct RaftReads
 {
-	uint64_t	asked;			/* waits for the current round */
-	uint64_t	waiting;		/* waits for the next one */
+	uint64_t	asked;			/* newest read that waits for the current round of heartbeats */
+	uint64_t	waiting;		/* newest read that waits for the next round */
 } RaftReads;
 
-/* The serial numbers of one node that were forwarded in this term.  Two sets of bits, as rings. */
+/*
+ * The serial numbers of the proposals that one node has forwarded in this term.  "placed" and "refused" are
+ * circular bitmaps of the newest RAFT_FORWARD_WINDOW numbers.
+ */
 typedef struct RaftWindow
 {
-	uint64_t	newest;			/* highest one so far */
+	uint64_t	newest;			/* highest serial number so far */
 	uint64_t	placed[RAFT_FORWARD_WINDOW / 64];
-	uint64_t	refused[RAFT_FORWARD_WINDOW / 64];	/* for good */
+	uint64_t	refused[RAFT_FORWARD_WINDOW / 64];	/* those that we have refused for good */
 } RaftWindow;
 
 /* The leader's view of one peer. */
@@ -90,63 +96,67 @@ typedef struct RaftProgress
 	RaftNodeId	id;
 	uint8_t		flags;			/* RAFT_MEMBER_* in the active configuration; 0 = removed */
 	RaftProgressState state;
-	RaftIndex	match;			/* its log is durable, and equal to ours, up to here; never goes
-								 * back */
+	RaftIndex	match;			/* the peer's log is durable, and equal to ours, up to here; never goes back */
 	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
-	bool		probing;		/* PROBE: waiting for the answer to an append */
-	bool		more;			/* a tick sends more: it is batched, or the step hit its limit */
-	bool		batched;		/* the last commit did not need it */
-	RaftTime	sent_all;		/* when it was last sent our newest entry */
-	RaftTime	clients_until;	/* it has clients of its own, and is not batched before this time */
-	uint64_t	session;		/* ignore answers to older rounds: the member may have been another
-								 * one */
-	uint64_t	min_round;		/* rejections of older rounds are stale */
-	RaftIndex	confirmed;		/* match when min_round was set; no answer to a newer round may
-								 * reject it */
-	bool		lost;			/* such a rejection came: the peer has lost entries */
-	uint64_t	room;			/* bytes of entries that it can take after those received */
+	bool		probing;		/* in state PROBE: true while we wait for the answer to an append */
+	bool		more;			/* true if a later tick must send more entries, because the peer is batched, or
+								 * the step has hit its limit */
+	bool		batched;		/* true if the last commit did not need this peer (see batching.c) */
+	RaftTime	sent_all;		/* when we last sent it our newest entry */
+	RaftTime	clients_until;	/* the peer has clients of its own, and is not batched before this time */
+	uint64_t	session;		/* we ignore answers to rounds before this one, which may have come from the
+								 * member's former log */
+	uint64_t	min_round;		/* we ignore rejections of rounds before this one, as stale */
+	RaftIndex	confirmed;		/* "match" when min_round was set; no answer to a newer round may reject that
+								 * entry */
+	bool		lost;			/* true if it has rejected that entry anyway, and so has lost entries */
+	uint64_t	room;			/* bytes of entries that its log can take after those it has received */
 	RaftIndex	told_commit;	/* newest commit index sent to it */
 	RaftTime	sent;			/* time of the last message to it */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
-	RaftIndex	goal;			/* catching up has rounds: this one ends when match reaches this */
-	RaftTime	goal_set;		/* when the round started; the goal was our last index then */
-	bool		kept_up;		/* the previous round took less than an election timeout */
-	uint64_t	priority;		/* as in its last answer */
-	RaftIndex	applied;		/* likewise */
-	RaftHealth	health;			/* likewise */
-	uint64_t	unreached;		/* likewise */
-	RaftTime	fit_since;		/* it should and could have led instead of us since then; 0 = no */
-	uint32_t	failures;		/* transfers to it that failed */
+	RaftIndex	goal;			/* we measure catching up in rounds; this one ends when "match" reaches this log
+								 * index */
+	RaftTime	goal_set;		/* when that round started; "goal" was our last log index then */
+	bool		kept_up;		/* true if the previous round took less than an election timeout */
+	uint64_t	priority;		/* the peer's priority, from its last answer */
+	RaftIndex	applied;		/* its applied index, likewise */
+	RaftHealth	health;			/* its health, likewise */
+	uint64_t	unreached;		/* mask of the members that it cannot reach, likewise */
+	RaftTime	fit_since;		/* since when the peer has been preferable to us as the leader, and able to
+								 * lead; 0 = it is not */
+	uint32_t	failures;		/* number of transfers to this peer that have failed */
 	uint64_t	answered;		/* round of the newest append that it has answered */
-	uint64_t	asked_round;	/* append that asked it for a lease; 0 = none is unanswered */
+	uint64_t	asked_round;	/* round of the append that asked it for a lease; 0 = none is unanswered */
 	RaftTime	asked_until;	/* end of that lease, by our clock */
-	RaftTime	granted_until;	/* it votes for no other node before this time */
+	RaftTime	granted_until;	/* the peer will vote for no other node before this time */
 	RaftReads	reads;
-	RaftWindow	forwarded;		/* lasts as long as the term, whatever happens to its log */
+	RaftWindow	forwarded;		/* proposals that it has forwarded; kept for the whole term, whatever happens to
+								 * its log */
 	RaftRemoval removal;		/* used if the member was removed */
 	RaftInflight inflight;
 } RaftProgress;
 
-/* A write that is not durable yet.  Afterwards the log is durable up to last. */
+/* A write that is not durable yet. Once it is, the log is durable up to "last". */
 typedef struct RaftPending
 {
 	RaftOp		op;
-	RaftIndex	first;			/* appended first .. last; first > last: none, or truncated since */
+	RaftIndex	first;			/* it has appended first ..  last; first > last if it has appended nothing, or
+								 * that was truncated since */
 	RaftIndex	last;
-	RaftTime	started;		/* since when disk_timeout runs for the ops of this slot */
+	RaftTime	started;		/* start of disk_timeout for the writes in this array element */
 } RaftPending;
 
-/* A message that can be sent once op is durable. */
+/* A message that we hold back until the write with number "op" is durable. */
 typedef struct RaftHeld
 {
 	RaftOp		op;
 	RaftMessage message;
 } RaftHeld;
 
-/* Voters that have granted our request, each once. */
+/* The voters that have granted us their vote or pre-vote, each listed once. */
 typedef struct RaftGrants
 {
-	uint64_t	round;			/* of the requests whose answers count; 0 = none */
+	uint64_t	round;			/* round number of the requests whose answers we count; 0 = none */
 	uint32_t	n;
 	RaftNodeId	from[RAFT_MAX_MEMBERS];
 } RaftGrants;
@@ -154,18 +164,21 @@ typedef struct RaftGrants
 /* A round of measuring the replay lag.  All 0 while there is nothing to apply. */
 typedef struct RaftReplay
 {
-	RaftIndex	goal;			/* the round ends when this entry is applied: > visible */
-	RaftTime	due;			/* the node lags if that has not happened by then */
+	RaftIndex	goal;			/* the round ends when this entry is applied; > visible */
+	RaftTime	due;			/* the node is lagging if that has not happened by this time */
 	RaftTime	advanced;		/* when the round began, or an entry was last applied */
-	bool		was_late;		/* the previous round took too long */
+	bool		was_late;		/* true if the previous round took too long */
 } RaftReplay;
 
-/* Bytes of the leader's own entries; the sum is at least that of the uncommitted ones. */
+/*
+ * The size of the entries that the leader has appended, in two sums; see health_forget_committed().  Together they
+ * are at least the size of the uncommitted entries.
+ */
 typedef struct RaftUncommitted
 {
-	uint64_t	older;			/* up to older_end */
+	uint64_t	older;			/* bytes of the entries up to older_end */
 	RaftIndex	older_end;
-	uint64_t	newer;			/* after it */
+	uint64_t	newer;			/* bytes of the entries after it */
 } RaftUncommitted;
 
 struct RaftCore
@@ -187,94 +200,101 @@ struct RaftCore
 
 	/* hard state: must be durable before any message that depends on it is sent */
 	RaftTerm	term;			/* never goes back */
-	RaftNodeId	vote;			/* in this term; once set, it remains until the next term */
+	RaftNodeId	vote;			/* whom we have voted for in this term; once set, it remains until the next term */
 	bool		hard_dirty;		/* term or vote changed, and no write contains the change yet */
-	RaftOp		term_op;		/* the write that contains term and vote */
-	RaftTime	lease_length;	/* longest lease that may not be over; hard state */
-	RaftTime	granted_until;	/* no votes before this time, unless a leader asks */
+	RaftOp		term_op;		/* number of the write that contains term and vote */
+	RaftTime	lease_length;	/* longest lease that we have granted and that may not be over yet; part of the
+								 * hard state */
+	RaftTime	granted_until;	/* we give no vote before this time, unless a leader asks for that */
 
 	RaftRole	role;
-	RaftNodeId	leader;			/* of this term; 0 = unknown */
+	RaftNodeId	leader;			/* leader of this term; 0 = unknown */
 
 	/* log */
 	RaftTrail	trail;
-	RaftIndex	durable;		/* <= trail.last */
-	RaftIndex	commit;			/* never goes back */
-	RaftIndex	told_commit;	/* last RAFT_ACTION_COMMIT */
+	RaftIndex	durable;		/* last durable log index; <= trail.last */
+	RaftIndex	commit;			/* commit index; never goes back */
+	RaftIndex	told_commit;	/* values in the last RAFT_ACTION_COMMIT */
 	RaftIndex	told_ready;
-	RaftIndex	visible;		/* applied: <= min(commit, durable) */
-	RaftIndex	applied;		/* durably applied: <= visible */
-	RaftIndex	floor;			/* every member is known to have entries up to here durably: <=
-								 * commit */
-	RaftIndex	awaited;		/* see remote_apply.c; <= commit */
+	RaftIndex	visible;		/* last applied log index; <= min(commit, durable) */
+	RaftIndex	applied;		/* last log index that is durably applied; <= visible */
+	RaftIndex	floor;			/* every member is known to have the entries up to here durably; <= commit */
+	RaftIndex	awaited;		/* a client waits until a majority has applied this entry (see remote_apply.c);
+								 * <= commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	bool		unavailable;	/* the host could not serve clients */
-	bool		starting;		/* as in the last RAFT_EVENT_APPLIED */
-	RaftHealth	indexes;		/* likewise */
-	uint64_t	unreached;		/* as the host has said with the last append */
+	bool		starting;		/* true if the host prepares to lead; from RAFT_EVENT_APPLIED */
+	RaftHealth	indexes;		/* state of the host's index builds, likewise */
+	uint64_t	unreached;		/* mask of the members that the host could not reach when the last append
+								 * arrived */
 	RaftReplay	replay;
 
 	/* configurations, ascending by index; the last one is active (§6) */
 	uint32_t	n_configs;
 	RaftConfig	configs[RAFT_MAX_CONFIGS];
-	RaftIndex	told_config;	/* last RAFT_ACTION_CONFIG */
+	RaftIndex	told_config;	/* values in the last RAFT_ACTION_CONFIG */
 	RaftTerm	told_config_term;
 
 	/* writes */
-	RaftOp		written;		/* last op started */
-	RaftOp		synced;			/* last op durable: <= written */
-	RaftOp		durable_op;		/* the write that made "durable" durable; 0 = durable at boot */
-	uint32_t	n_pending;		/* ops ascend, all in (synced, written] */
+	RaftOp		written;		/* number of the last write started */
+	RaftOp		synced;			/* number of the last durable write; <= written */
+	RaftOp		durable_op;		/* the write that made entry "durable" durable; 0 = it was at boot */
+	uint32_t	n_pending;		/* length of "pending", whose ops ascend, all in (synced, written] */
 	RaftPending pending[RAFT_MAX_PENDING];
 	uint32_t	n_held;
 	RaftHeld	held[RAFT_MAX_HELD];
 
-	/* ops of the appends whose acknowledgement waits for the disk */
+	/* the first and the last write whose entries we will acknowledge once they are durable */
 	RaftOp		ack_first;		/* 0 = none */
 	RaftOp		ack_last;
 	uint64_t	ack_round;		/* round of the newest of these appends */
 
 	/* follower */
 	RaftTime	leader_contact; /* time of the leader's last message; 0 = never */
-	bool		leader_broken;	/* our connection to it has broken since then */
+	bool		leader_broken;	/* true if our connection to the leader has broken since then */
 	RaftTime	election_deadline;
-	RaftTime	defer_until;	/* a healthier member may campaign first until then; 0 = none */
+	RaftTime	defer_until;	/* until this time we let a healthier member campaign first; 0 = none */
 	RaftIndex	verified;		/* entries up to here agree with the log of this term's leader */
 	uint64_t	accepted_round; /* round of that leader's last accepted append; 0 = none */
 	uint64_t	room;			/* bytes that the log can still take */
-	bool		blocked;		/* the last append did not fit for a reason other than bytes */
+	bool		blocked;		/* true if we could not store the last append, for another reason than its size
+								 * in bytes */
 
 	/* candidates */
 	uint64_t	round;			/* number of the last request; unique, also across restarts */
-	RaftGrants	prevotes;		/* granted since we became a pre-candidate */
-	RaftGrants	votes;			/* granted in this term */
+	RaftGrants	prevotes;		/* pre-votes granted since we became a pre-candidate */
+	RaftGrants	votes;			/* votes granted in this term */
 	RaftOp		vote_op;		/* the write that contains our own vote */
 	bool		vote_sent;		/* vote requests have been sent */
 	bool		campaign_refused;	/* a voter has refused */
 	uint32_t	early_retries;	/* number of early retries since a leader was heard */
 
 	bool		transferred;	/* the leader has asked us to campaign */
-	bool		needed;			/* witness: the last candidate that asked lacks entries of our log */
-	RaftTime	asked;			/* witness: when that was; at first, the time of the start */
-	uint64_t	context;		/* of our host's newest read; never used twice */
+	bool		needed;			/* on a witness: true if the last candidate that asked for our vote is missing
+								 * entries of our log */
+	RaftTime	asked;			/* on a witness: when that candidate asked; initially, the time of our start */
+	uint64_t	context;		/* context number of our host's newest read; never used twice */
 
 	/* leader */
-	RaftNodeId	successor;		/* leadership is being transferred to it; 0 = no transfer */
-	RaftNodeId	planned;		/* it should lead, once the host has drained; 0 = none */
-	RaftTime	successor_until;	/* the transfer is given up then */
-	bool		successor_told; /* it has all entries, and has been told to start an election */
+	RaftNodeId	successor;		/* the peer to which we are transferring the leadership; 0 = none */
+	RaftNodeId	planned;		/* the peer that should lead once the host has drained its clients; 0 = none */
+	RaftTime	successor_until;	/* when we give up that transfer */
+	bool		successor_told; /* true if the successor has all entries, and we have told it to start an
+								 * election */
 	RaftTime	leader_since;
-	RaftIndex	first_of_term;	/* our first entry: everything that was committed before is before
-								 * it */
+	RaftIndex	first_of_term;	/* log index of our first entry, which follows everything that earlier leaders
+								 * committed */
 	RaftUncommitted uncommitted;
-	bool		lease_ended;	/* another node was asked to campaign in this term */
-	RaftReads	reads;			/* of our own host */
-	uint64_t	read_round;		/* answers to later appends confirm the reads that were asked; 0 =
-								 * no round */
-	RaftIndex	read_index;		/* answer to these reads */
+	bool		lease_ended;	/* true if we have asked another node to campaign in this term, and so must not
+								 * use a lease */
+	RaftReads	reads;			/* the reads of our own host */
+	uint64_t	read_round;		/* answers to appends after this round confirm the reads that were asked; 0 = no
+								 * round is running */
+	RaftIndex	read_index;		/* the read index for these reads */
 	RaftTime	notice_deadline;	/* when to tell idle peers of a commit; RAFT_NEVER = nothing to
 									 * tell */
-	uint32_t	n_progress;		/* the other members of the active configuration, and removed ones */
+	uint32_t	n_progress;		/* length of "progress": the other members of the active configuration, and
+								 * removed ones */
 	RaftProgress progress[RAFT_MAX_MEMBERS];
 
 	RaftActions actions;

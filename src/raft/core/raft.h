@@ -101,32 +101,33 @@ typedef uint32_t RaftNodeId;	/* identity of a node, from 1; 0 = none */
  * copies and hashes whole cores millions of times.
  */
 #ifndef RAFT_MAX_MEMBERS
-#define RAFT_MAX_MEMBERS	15	/* voters of both configurations and learners */
+#define RAFT_MAX_MEMBERS	15	/* limit on the voters of both configurations, plus the learners */
 #endif
 #ifndef RAFT_MAX_HELD
-#define RAFT_MAX_HELD		16	/* messages waiting for a write */
+#define RAFT_MAX_HELD		16	/* limit on the messages that wait for a write to become durable */
 #endif
 #ifndef RAFT_MAX_PENDING
-#define RAFT_MAX_PENDING	64	/* writes that are not durable yet */
+#define RAFT_MAX_PENDING	64	/* limit on the writes that are not durable yet */
 #endif
 #ifndef RAFT_MAX_RUNS
-#define RAFT_MAX_RUNS		16384	/* term runs in the uncompacted log */
+#define RAFT_MAX_RUNS		16384	/* limit on the number of terms that have entries in the log */
 #endif
 #ifndef RAFT_MAX_INFLIGHT
 #define RAFT_MAX_INFLIGHT	64	/* upper bound of settings.max_inflight */
 #endif
 #ifndef RAFT_FORWARD_WINDOW
-#define RAFT_FORWARD_WINDOW	4096	/* serial numbers of each member by which resent proposals are
-									 * recognized, a multiple of 64 */
+#define RAFT_FORWARD_WINDOW	4096	/* how many serial numbers of each member we remember, to recognize resent
+									 * proposals; a multiple of 64 */
 #endif
-#define RAFT_MAX_CONFIGS	2	/* the newest, and the one that a truncation brings back */
-#define RAFT_MAX_MESSAGE_ENTRIES	8192	/* entries in one message */
+#define RAFT_MAX_CONFIGS	2	/* we keep the newest configuration, and the one that a truncation would bring
+								 * back */
+#define RAFT_MAX_MESSAGE_ENTRIES	8192	/* limit on the entries in one message */
 /* Size of an entry in the log and on the wire, without its data. */
 #define RAFT_ENTRY_OVERHEAD	68
 /* Means "no limit": a host may report more room than this, a message never contains more. */
 #define RAFT_ROOM_ENOUGH	(UINT64_MAX / 2)
 
-#define RAFT_MAX_BURST		4	/* appends to one peer in one step */
+#define RAFT_MAX_BURST		4	/* limit on the appends to one peer in one step */
 #define RAFT_MAX_ACTIONS	(16 + RAFT_MAX_HELD + RAFT_MAX_MEMBERS * (RAFT_MAX_BURST + 3))
 
 typedef enum RaftRole
@@ -160,7 +161,7 @@ typedef enum RaftEntryKind
 typedef struct RaftOrigin
 {
 	RaftNodeId	node;			/* 0 = the core itself */
-	uint32_t	slot;			/* of the proposer, within that node */
+	uint32_t	slot;			/* the proposer's proposal slot on that node */
 	uint64_t	serial;			/* unique within the node, never reused */
 } RaftOrigin;
 
@@ -169,7 +170,7 @@ typedef struct RaftEntry
 {
 	RaftTerm	term;
 	uint64_t	clock;			/* microseconds that the group has run, by monotonic clocks */
-	uint64_t	wall_clock;		/* the leader's, microseconds since 1970; only for display */
+	uint64_t	wall_clock;		/* the leader's wall clock, in microseconds since 1970; only for display */
 	RaftOrigin	origin;
 	uint8_t		kind;			/* RaftEntryKind, or one of the host's kinds */
 	uint32_t	size;			/* bytes of data */
@@ -186,11 +187,11 @@ typedef struct RaftRun
 /* Flags of a member.  At least one of the first three is set. */
 #define RAFT_MEMBER_VOTER		0x01	/* votes in the current (incoming) configuration */
 #define RAFT_MEMBER_OUTGOING	0x02	/* votes in the outgoing one: joint consensus (§6) */
-#define RAFT_MEMBER_LEARNER		0x04	/* has no vote; of a voter: remains as a learner */
-#define RAFT_MEMBER_WITNESS		0x08	/* stores only the log, and leads only to hand over */
+#define RAFT_MEMBER_LEARNER		0x04	/* has no vote; together with VOTER: will become a learner */
+#define RAFT_MEMBER_WITNESS		0x08	/* stores only the log, and leads only until another member can */
 /* Planned configuration changes, which only the host interprets. */
 #define RAFT_MEMBER_JOINING		0x10	/* a learner that becomes a voter once it has caught up */
-#define RAFT_MEMBER_LEAVING		0x20	/* loses its vote once the JOINING ones have theirs */
+#define RAFT_MEMBER_LEAVING		0x20	/* loses its vote once the JOINING members have theirs */
 
 #define RAFT_MEMBER_VOTES		(RAFT_MEMBER_VOTER | RAFT_MEMBER_OUTGOING)
 
@@ -215,15 +216,15 @@ typedef struct RaftMember
 {
 	RaftNodeId	id;
 	uint8_t		flags;
-	uint64_t	log_id;			/* of the log with which it votes; 0 = not known yet */
+	uint64_t	log_id;			/* ID of the log with which the member votes; 0 = not known yet */
 } RaftMember;
 
 /*
  * A configuration, and the position of its entry.
  *
- * An identified configuration contains the log of each voter.  Any other one is used only
- * while the group is being formed, and every decision then needs all voters: a voter that
- * no member has met yet could have been replaced by one that has lost its votes and entries.
+ * An identified configuration contains the ID of each voter's log.  Any other configuration is used only while the
+ * group is being formed, and every decision then needs all voters: a voter that no member has met yet could have
+ * been replaced by one that has lost its votes and entries.
  *
  * Each id is assigned once, to one log.  A node that returns gets a new id, because it
  * may have forgotten its votes and entries under the old one.
@@ -233,12 +234,12 @@ typedef struct RaftConfig
 	RaftIndex	index;
 	RaftTerm	term;			/* set by the core; 0 = the entry was dropped */
 	RaftNodeId	highest_id;		/* highest id ever assigned in this group; never decreases */
-	bool		identified;		/* the logs of all voters are known */
+	bool		identified;		/* true if the IDs of all voters' logs are known */
 	uint32_t	n_members;		/* <= RAFT_MAX_MEMBERS, ids ascending, unique */
 	RaftMember	members[RAFT_MAX_MEMBERS];
 } RaftConfig;
 
-/* The numbers are used on the wire, and must never get another meaning. */
+/* The types of messages. The numbers are used on the wire, and must never get another meaning. */
 typedef enum RaftMessageType
 {
 	RAFT_MSG_PREVOTE = 1,		/* would the recipient vote for us in the next term? */
@@ -250,10 +251,10 @@ typedef enum RaftMessageType
 	RAFT_MSG_REJECTED = 7,		/* answer to APPEND: they do not */
 	RAFT_MSG_NEWER_TERM = 8,	/* answer to a request of an older term */
 	RAFT_MSG_TRANSFER = 9,		/* from the leader: you have all entries, start an election now */
-	RAFT_MSG_READ = 10,			/* asks the leader for a read index; the round is the context */
+	RAFT_MSG_READ = 10,			/* asks the leader for a read index; "round" is the read's context number */
 	RAFT_MSG_READ_INDEX = 11,	/* answer to READ */
 	RAFT_MSG_FORWARD = 12,		/* proposals for the leader of this very term */
-	RAFT_MSG_FORWARD_REFUSED = 13	/* answer to FORWARD, if the leader has not placed them */
+	RAFT_MSG_FORWARD_REFUSED = 13	/* answer to FORWARD, if the leader has not appended the entries */
 } RaftMessageType;
 #define RAFT_MSG_TYPE_MAX 13
 
@@ -271,10 +272,10 @@ typedef struct RaftMessage
 	RaftMessageType type;
 	RaftNodeId	from;
 	RaftNodeId	to;
-	uint32_t	n_entries;		/* of an APPEND, from previous + 1 on, or of a FORWARD */
+	uint32_t	n_entries;		/* number of entries in an APPEND (from previous + 1 on) or a FORWARD */
 	uint64_t	boot;			/* sender's boot count */
 	RaftTerm	term;			/* sender's current term */
-	uint64_t	round;			/* request: unique to the sender; reply: the request's */
+	uint64_t	round;			/* in a request, a number unique to the sender; in a reply, that of the request */
 	union
 	{
 		/* must be the largest body: an initializer that names no body then clears all bytes */
@@ -287,14 +288,16 @@ typedef struct RaftMessage
 			RaftIndex	first;	/* first index in the leader's log, <= previous + 1 */
 			RaftTime	lease;	/* do not vote for others for this long from now on; 0 = no lease */
 			RaftIndex	awaited;	/* report at once when you apply entries up to this one */
-			RaftNodeId	source; /* has applied the entry at which you are stuck; 0 = none */
+			RaftNodeId	source; /* a member that has applied the entry at which you are stuck, and could give
+								 * you a Raft snapshot; 0 = none */
 			bool		defer;	/* if the leader fails, let a healthier member campaign first */
 		}			append;
 		struct
 		{
 			RaftIndex	last;	/* last index of the candidate's log */
 			RaftTerm	last_term;	/* term of that entry */
-			bool		transfer;	/* the leader asked for it: stickiness does not apply */
+			bool		transfer;	/* true if the leader has asked for this election, so that voters may vote
+									 * although they hear that leader */
 		}			ask;		/* PREVOTE, VOTE */
 		struct
 		{
@@ -304,57 +307,59 @@ typedef struct RaftMessage
 		{
 			RaftIndex	match;
 			RaftIndex	received;
-			uint64_t	room;	/* RAFT_ROOM_ENOUGH = no limit, or not known */
+			uint64_t	room;	/* free bytes in the sender's log; RAFT_ROOM_ENOUGH = no limit, or not known */
 			uint64_t	priority;	/* as in RaftSettings */
-			RaftIndex	applied;	/* its effects can be read */
-			uint64_t	unreached;	/* as in the sender's RAFT_EVENT_RECEIVE */
-			uint64_t	cost;	/* from host to host, for back pressure; 0 = none */
+			RaftIndex	applied;	/* last entry whose effects can be read on the sender */
+			uint64_t	unreached;	/* mask of the members that the sender cannot reach */
+			uint64_t	cost;	/* passed from host to host, for back pressure; 0 = none */
 			RaftHealth	health;
 		}			accepted;
 		struct
 		{
-			RaftIndex	previous;	/* of the rejected append */
+			RaftIndex	previous;	/* "previous" of the rejected append */
 			RaftIndex	hint;
 			RaftTerm	hint_term;
 			uint64_t	room;	/* as in accepted */
 		}			rejected;
 		struct
 		{
-			bool		resigned;	/* the sender has stepped down, and you may lack entries */
+			bool		resigned;	/* true if the sender has stepped down, so that you may be missing entries */
 		}			transfer;
 		struct
 		{
-			RaftIndex	index;	/* 0 = refused: ask again */
+			RaftIndex	index;	/* the read index; 0 = refused, ask again */
 		}			read_index;
 		struct
 		{
 			uint32_t	reason; /* a RaftRefusal */
 		}			forward_refused;
 	};
-	const RaftEntry *entries;	/* received: the entries; sent: those of the event in a FORWARD,
-								 * whose term and records the host adds; NULL in an APPEND, the
-								 * host takes them from its log */
+	const RaftEntry *entries;	/* In a received message, its entries.  In a FORWARD to be sent, those of the
+								 * event, whose term and records the host adds.  NULL in an APPEND to be sent:
+								 * the host takes them from its log. */
 } RaftMessage;
 
-/* Intervals in microseconds, sizes in bytes. */
+/* The settings of a core. Intervals are in microseconds, sizes in bytes. */
 typedef struct RaftSettings
 {
 	RaftTime	heartbeat_interval; /* leader: sends something to each peer at least this often */
 	RaftTime	election_timeout;	/* a follower waits this long, plus a random delay */
 	RaftTime	commit_notice;	/* leader: tells an idle peer of a commit after this time */
-	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, if more than one */
+	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, unless it has only one */
 	uint32_t	max_inflight;	/* unanswered appends per peer, 1..RAFT_MAX_INFLIGHT */
 	uint32_t	max_inflight_bytes;
-	RaftTime	disk_timeout;	/* a leader whose write takes longer steps down, if a peer's has
-								 * not; 0 = never */
-	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
-	uint32_t	urgent_priority;	/* leader: a member with at least this priority has only a
-									 * short probation; 0 = none has */
+	RaftTime	disk_timeout;	/* a leader whose write takes longer than this steps down, if a peer has been
+								 * faster; 0 = never */
+	uint32_t	priority;		/* a leader transfers the leadership to a member with a higher priority */
+	uint32_t	urgent_priority;	/* leader: a member with at least this priority takes over after only a
+									 * short wait; 0 = none does */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that
 								 * reads cost no messages; 0 = no leases; <= election_timeout */
-	RaftTime	batch_delay;	/* leader: collects entries this long for batched peers */
+	RaftTime	batch_delay;	/* leader: collects entries this long for peers that commits do not need
+								 * (batching.c) */
 	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
-	bool		drains;			/* the host begins planned transfers: see RaftStatus.planned */
+	bool		drains;			/* true if the host chooses when to begin a planned transfer; see
+								 * RaftStatus.planned */
 } RaftSettings;
 
 /*
@@ -369,7 +374,7 @@ typedef struct RaftInit
 {
 	RaftNodeId	self;
 	uint64_t	boot;			/* number of this start, from 1, durable; see "How to start" */
-	uint64_t	seed;			/* for election timeouts */
+	uint64_t	seed;			/* seed for the random part of election timeouts */
 	RaftSettings settings;
 	RaftBatchEnd batch_end;
 	void	   *batch_end_arg;
@@ -384,13 +389,13 @@ typedef enum RaftEventType
 	RAFT_EVENT_PROPOSE,			/* entries to append, all or none */
 	RAFT_EVENT_WRITE_DURABLE,	/* every op up to this one is durable */
 	RAFT_EVENT_WRITE_FAILED,	/* the state of the disk is unknown: the core stops */
-	RAFT_EVENT_APPLIED,			/* the applier's progress; never on a witness */
+	RAFT_EVENT_APPLIED,			/* reports the applier's progress; never on a witness */
 	RAFT_EVENT_COMPACTED,		/* entries up to this index were dropped; all are durably applied */
-	RAFT_EVENT_INSTALLED,		/* a snapshot of another node was installed durably */
+	RAFT_EVENT_INSTALLED,		/* a Raft snapshot of another node was installed durably */
 	RAFT_EVENT_PEER_UNREACHABLE,	/* the connection to a peer broke or was refused; not for lost
 									 * messages */
 	RAFT_EVENT_SETTINGS,		/* the settings have changed */
-	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader hands over at once */
+	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader transfers the leadership at once */
 	RAFT_EVENT_TRANSFER,		/* transfer leadership to a peer; 0 = to the best one */
 	RAFT_EVENT_READ,			/* clients want to read what has been committed by now */
 	RAFT_EVENT_FORWARD			/* proposals for the leader that this node follows, all or none */
@@ -404,9 +409,9 @@ typedef struct RaftBoot
 	RaftTerm	base_term;		/* term of entry first - 1; 0 when first = 1 */
 	RaftIndex	commit;			/* known to be committed, >= first - 1 */
 	RaftIndex	applied;		/* durably applied, <= commit */
-	const RaftRun *runs;		/* of first..last, ascending */
+	const RaftRun *runs;		/* the terms of first..last, as ascending runs */
 	uint32_t	n_runs;
-	const RaftConfig *configs;	/* the newest, ascending; the first may precede the log */
+	const RaftConfig *configs;	/* the newest configurations, ascending; the first may precede the log */
 	uint32_t	n_configs;		/* 1..RAFT_MAX_CONFIGS */
 	RaftTime	lease_length;	/* as in the last write */
 } RaftBoot;
@@ -417,7 +422,7 @@ typedef struct RaftSnapshot
 	RaftIndex	index;			/* last entry that it contains */
 	RaftTerm	term;			/* term of that entry */
 	RaftTerm	known_in;		/* current term of its source, when it was taken or later */
-	const RaftConfig *config;	/* active at index */
+	const RaftConfig *config;	/* the configuration that is active at "index" */
 } RaftSnapshot;
 
 typedef struct RaftEvent
@@ -445,25 +450,26 @@ typedef struct RaftEvent
 		RaftOp		op;			/* WRITE_DURABLE, WRITE_FAILED */
 		struct
 		{
-			RaftIndex	visible;	/* its effects can be read */
-			RaftIndex	durable;	/* its effects survive a crash */
+			RaftIndex	visible;	/* last entry whose effects can be read */
+			RaftIndex	durable;	/* last entry whose effects survive a crash */
 			bool		stuck;	/* the entry after "visible" fails again and again */
 			bool		unavailable;	/* the host could not serve clients */
 			bool		starting;	/* the host has applied the log, and prepares to lead */
-			RaftHealth	indexes;	/* RAFT_HEALTHY, RAFT_INDEX_FAILED or RAFT_INDEXING */
+			RaftHealth	indexes;	/* state of the host's index builds: RAFT_HEALTHY, RAFT_INDEX_FAILED or
+									 * RAFT_INDEXING */
 			RaftIndex	awaited;	/* a client waits until a majority has applied this entry */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;
 		RaftNodeId	peer;
 		const RaftSettings *settings;
-		uint64_t	context;	/* READ: higher than all before; the first one is above
-								 * RaftInit.boot << 32 */
+		uint64_t	context;	/* for READ: a number that identifies the read, higher than all before; the
+								 * first one is above RaftInit.boot << 32 */
 		struct
 		{
 			const RaftEntry *entries;	/* as in a proposal; every one has an origin */
 			uint32_t	n_entries;
-			RaftTerm	term;	/* in which they are, or were first, forwarded: the current one */
+			RaftTerm	term;	/* the term in which the entries were first forwarded; must be the current one */
 		}			forward;
 	}			u;
 } RaftEvent;
@@ -477,7 +483,8 @@ typedef enum RaftActionType
 	RAFT_ACTION_REFUSED,
 	RAFT_ACTION_ROLE,
 	RAFT_ACTION_PEER_LOST,
-	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated while so */
+	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated for as long as that
+									 * lasts */
 	RAFT_ACTION_TRANSFER,
 	RAFT_ACTION_READ,
 	RAFT_ACTION_FORWARD_REFUSED,
@@ -497,13 +504,13 @@ typedef struct RaftWrite
 	RaftOp		op;
 	RaftTerm	term;
 	RaftNodeId	vote;
-	RaftIndex	base;			/* drop all entries and continue after this one, the last one in
-								 * the event's snapshot; 0 = no */
+	RaftIndex	base;			/* if not 0, drop all entries and continue after this log index, the last one in
+								 * the event's Raft snapshot */
 	RaftIndex	truncate_from;	/* drop the entries from this one on; 0 = none */
 	RaftWriteSource source;
 	uint32_t	skip;			/* RAFT_WRITE_EVENT: number of entries of the event to skip */
 	RaftIndex	first;			/* index of the first entry appended */
-	uint32_t	n_entries;		/* entries appended; those of a proposal get "term" */
+	uint32_t	n_entries;		/* number of entries appended; those of a proposal get "term" */
 	RaftTime	lease_length;	/* longest time for which this node may have granted a lease; part
 								 * of the hard state, like term and vote */
 } RaftWrite;
@@ -519,10 +526,10 @@ typedef enum RaftRefusal
 								 * again, here or on the new leader */
 	RAFT_REFUSED_SUCCESSOR,		/* TRANSFER: the peer cannot become leader, or no peer can */
 	RAFT_REFUSED_SIZE,			/* FORWARD: the entries exceed max_batch_bytes: pass fewer */
-	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not
-								 * be placed in this term */
+	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not be appended
+								 * in this term */
 	RAFT_REFUSED_STRANGER,		/* FORWARD: the leader does not know this node as a member */
-	RAFT_REFUSED_LATE			/* FORWARD: so old a serial number may have been placed */
+	RAFT_REFUSED_LATE			/* FORWARD: a serial number is too old to tell whether it was appended */
 } RaftRefusal;
 #define RAFT_REFUSAL_MAX RAFT_REFUSED_LATE
 
@@ -558,19 +565,21 @@ typedef struct RaftAction
 			RaftRole	from;
 			RaftRole	to;
 			RaftTerm	term;
-			RaftNodeId	leader; /* reported even if only this has changed, and after BOOT */
+			RaftNodeId	leader; /* 0 = unknown; the action is also reported if only this has changed, and after
+								 * BOOT */
 		}			role;
 		struct
 		{
-			RaftNodeId	peer;	/* has lost entries that it had confirmed as durable */
+			RaftNodeId	peer;	/* the peer that has lost entries which it had confirmed as durable */
 			RaftIndex	confirmed;	/* it had confirmed the entries up to here */
 			RaftIndex	agrees; /* its log agrees with ours up to here at most */
 		}			lost;
 		struct
 		{
-			RaftNodeId	from;	/* a source; any other node with a recent state machine will do */
+			RaftNodeId	from;	/* a possible source of the Raft snapshot; any other node with a recent state
+								 * machine will do */
 			RaftIndex	at_least;	/* the snapshot must contain this entry */
-			bool		stuck;	/* the log has that entry, but the applier is stuck there */
+			bool		stuck;	/* true if our log has that entry, but the applier is stuck there */
 		}			needed;
 		struct
 		{
@@ -578,18 +587,18 @@ typedef struct RaftAction
 		}			transfer;
 		struct
 		{
-			uint64_t	context;	/* answers all reads up to this one */
+			uint64_t	context;	/* the answer is for all reads up to this context number */
 			RaftIndex	index;	/* they may run once this entry is applied; 0 = refused */
 		}			read;
 		struct
 		{
-			uint64_t	round;	/* of the RAFT_MSG_FORWARD that was sent */
-			RaftRefusal reason; /* FULL: none of its entries was or will be placed; otherwise a
-								 * duplicate may have been */
+			uint64_t	round;	/* round number of the RAFT_MSG_FORWARD that was sent */
+			RaftRefusal reason; /* with RAFT_REFUSED_FULL, none of its entries was or will be appended;
+								 * otherwise a duplicate may have been */
 		}			forward_refused;
 		struct
 		{
-			RaftIndex	index;	/* of the new active one; see raft_core_status() */
+			RaftIndex	index;	/* log index of the new active configuration; see raft_core_status() */
 			RaftTerm	term;	/* 0 = the entry was dropped */
 		}			config;
 	}			u;
@@ -604,9 +613,9 @@ typedef struct RaftActions
 
 typedef enum RaftProgressState
 {
-	RAFT_PROBE,					/* one append at a time until the logs agree */
-	RAFT_REPLICATE,				/* a window of unanswered appends */
-	RAFT_SNAPSHOT				/* the entries that it lacks have been dropped */
+	RAFT_PROBE,					/* we send one append at a time, until the logs agree */
+	RAFT_REPLICATE,				/* we send a window of appends without waiting for answers */
+	RAFT_SNAPSHOT				/* we have dropped entries that the peer needs */
 } RaftProgressState;
 
 /* The leader's view of one peer. */
@@ -621,9 +630,9 @@ typedef struct RaftPeerStatus
 	bool		lost;			/* it has lost durable entries and no longer counts */
 	bool		keeps_up;		/* it is behind by less than an election timeout, and could vote */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
-	uint64_t	priority;		/* as in its settings */
-	RaftIndex	applied;		/* as in its last answer */
-	RaftHealth	health;			/* likewise */
+	uint64_t	priority;		/* the peer's RaftSettings.priority */
+	RaftIndex	applied;		/* its applied index, from its last answer */
+	RaftHealth	health;			/* its health, likewise */
 	bool		is_ready;		/* a switchover to it is possible: see health_is_ready() */
 	bool		can_take_over;	/* it is ready, could serve clients at once, and has a quorum
 								 * without the leader */
@@ -642,22 +651,23 @@ typedef struct RaftStatus
 	RaftIndex	verified;		/* follower: confirmed by this term's leader up to here */
 	RaftIndex	commit;
 	RaftIndex	applied;		/* durably applied; witness: entries up to here can be dropped */
-	RaftIndex	floor;			/* no member can use the entries up to here */
+	RaftIndex	floor;			/* no member needs the entries up to here any more */
 	RaftIndex	awaited;		/* a client of a leader waits until this entry is applied */
-	RaftIndex	remote_applied; /* leader: see remote_apply_index() */
-	bool		removed;		/* committed: this node is no longer a member */
+	RaftIndex	remote_applied; /* leader: last entry that a majority has applied; see remote_apply_index() */
+	bool		removed;		/* true if this node's removal from the group is committed */
 	bool		witness;		/* this node has no data */
 	RaftHealth	health;
-	RaftNodeId	planned;		/* leader: awaits RAFT_EVENT_TRANSFER to this peer; 0 = none */
+	RaftNodeId	planned;		/* leader: the peer to which the core wants to transfer the leadership, once the
+								 * host sends RAFT_EVENT_TRANSFER; 0 = none */
 	bool		may_configure;	/* leader: a configuration can be proposed now */
 	uint32_t	n_runs;			/* term runs from first to last, <= RAFT_MAX_RUNS */
 	bool		runs_full;		/* no room for another term: until entries are dropped, this node
 								 * does not campaign, and takes no entries of another term */
-	RaftOp		written;		/* last op started */
-	RaftOp		synced;			/* last op reported durable */
+	RaftOp		written;		/* number of the last write started */
+	RaftOp		synced;			/* number of the last write reported as durable */
 	bool		has_quorum;		/* leader: heard a quorum recently; follower: has a leader */
-	bool		quorum_needs_snapshot;	/* leader: that quorum includes a peer that cannot store
-										 * entries until it has installed a snapshot */
+	bool		quorum_needs_snapshot;	/* leader: that quorum includes a peer that cannot store entries until
+										 * it has installed a Raft snapshot */
 	RaftTime	leader_contact; /* time of the leader's last message */
 	RaftTime	quorum_contact; /* leader: when a quorum was last heard; otherwise 0 */
 	RaftTime	lease_until;	/* leader: no other node can lead before this time; 0 = no lease */
@@ -677,7 +687,7 @@ extern RaftCore *raft_core_init(void *memory, const RaftInit *init);
 /* Processes an event.  The result is valid until the next call. */
 extern const RaftActions *raft_step(RaftCore *core, const RaftEvent *event);
 
-/* Copies the visible state. */
+/* Fills *status with the part of the core's state that the host may see. */
 extern void raft_core_status(const RaftCore *core, RaftStatus *status);
 
 /* Returns the term of the entry at index, also for the last dropped one; 0 if unknown. */
@@ -686,14 +696,14 @@ extern RaftTerm raft_core_term_at(const RaftCore *core, RaftIndex index);
 /*
  * Returns how many more bytes of entries the logs of a quorum can take; RAFT_ROOM_ENOUGH if that
  * is unknown.  An entry beyond that can be neither committed nor taken back until a member has
- * applied more.  can_drop: the hosts can drop all entries that they have applied.
+ * applied more.  "can_drop" is true if the hosts can drop all entries that they have applied.
  */
 extern uint64_t raft_core_quorum_room(const RaftCore *core, bool can_drop);
 
 /*
- * Returns entry i, from 0, of a write, as it must be stored in the log.  For the host, in
- * the step that returned the write.  The host must set the clock of a no-op, and of an entry
- * that another node has forwarded to it.
+ * Returns entry i, from 0, of a write, as it must be stored in the log.  The host calls this while it executes the
+ * actions of the step that returned the write.  The host must set the clock of a no-op, and of an entry that
+ * another node has forwarded to it.
  */
 extern RaftEntry raft_written_entry(const RaftCore *core, const RaftEvent *event,
 									const RaftWrite *write, uint32_t i);

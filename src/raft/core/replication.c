@@ -583,8 +583,8 @@ replication_tick(RaftCore *core)
 }
 
 /*
- * Called when the connection to a peer has broken, which may have lost the appends in transit.  We send a
- * heartbeat to find out what has arrived.
+ * Called when the connection to a peer has broken, which may have lost the appends in transit.  Our next heartbeat
+ * finds out what has arrived.
  */
 void
 replication_peer_unreachable(RaftCore *core, RaftNodeId peer)

@@ -10,7 +10,7 @@
  *
  *		A data, fails		1 2 3 4 5
  *		B data				1 2 3			asks for votes, W refuses
- *		W witness			1 2 3 4 5		campaigns, leads, sends 4 and 5, and hands over to B
+ *		W witness			1 2 3 4 5		campaigns, leads, sends 4 and 5, and lets B lead
  *
  * So a witness campaigns only after it has refused its vote to a member whose log is behind, or if
  * no candidate has asked it for a long time.  The others may not know yet that they vote.  As a

@@ -5,7 +5,7 @@
  *
  * Writes are numbered ops and become durable in order, so one number says which of them
  * are durable.  A message that confirms a term, a vote or entries is sent only after the op
- * that wrote them has become durable.  It is dropped if the term has changed meanwhile.
+ * that wrote them has become durable.  It is dropped if the term has changed by then.
  *
  *-------------------------------------------------------------------------
  */
@@ -55,8 +55,8 @@ start(RaftCore *core, const RaftWrite *what)
 	}
 
 	/*
-	 * Without a free slot, two ops share one.  The earlier one then becomes durable only together
-	 * with the later one, which is late but never wrong.
+	 * If the array of pending writes is full, two writes share its last element.  We then learn that the earlier
+	 * one is durable only together with the later one, which is late but never wrong.
 	 */
 	if (core->n_pending == RAFT_LIMIT_PENDING)
 		core->n_pending--;
@@ -85,7 +85,7 @@ writes_start(RaftCore *core, RaftIndex truncate_from, RaftWriteSource source,
 }
 
 /*
- * The log is now empty, and continues after a snapshot.  The snapshot is durable, so
+ * Starts the write that empties the log, so that it continues after a Raft snapshot.  The snapshot is durable, so
  * nothing has to wait for this write: if it is lost, the next start does the same again.
  */
 void
@@ -109,8 +109,9 @@ writes_persist_hard_state(RaftCore *core)
 }
 
 /*
- * The entries from this one on are gone.  The ops that wrote them no longer make these
- * indexes durable, although they will still be reported as durable (append ABA).
+ * Called when the entries from this log index on have been truncated.  The pending writes that appended them will
+ * still be reported as durable, but must no longer make these indexes durable, since other entries may be there by
+ * then (the "append ABA" problem).
  */
 void
 writes_truncated(RaftCore *core, RaftIndex from)
@@ -171,7 +172,10 @@ writes_send(RaftCore *core, RaftMessage *message, RaftOp depends)
 	/* otherwise drop it, as the network might: it will be sent again */
 }
 
-/* Ops up to this one are durable: advances the durable index, and sends messages that waited. */
+/*
+ * Handles the host's report that the writes up to number "op" are durable: advances the durable index, and sends
+ * the messages that were waiting for them.
+ */
 void
 writes_durable(RaftCore *core, RaftOp op)
 {
@@ -206,7 +210,10 @@ writes_durable(RaftCore *core, RaftOp op)
 	core->n_held = kept;
 }
 
-/* When the disk counts as stuck unless the oldest write is durable; RAFT_NEVER = no write. */
+/*
+ * Returns the time at which we consider the disk stuck, unless the oldest pending write is durable by then.
+ * Returns RAFT_NEVER if there is no such write.
+ */
 RaftTime
 writes_stuck_at(const RaftCore *core)
 {

@@ -7,9 +7,9 @@
  *		 0	uint64	index of the transaction's chunk 0; 0 in that chunk itself
  *		 8	uint32	number of this chunk
  *
- * Chunk 0 discards the earlier chunks of its session, and if it is empty, that is all.  Another
- * empty chunk announces the COMMIT.  The entry of kind RAFT_ENTRY_TRANSACTION ends with the header
- * that the next chunk would have.
+ * Chunk 0 discards the earlier chunks of its session, and if it is empty, it does nothing else.  Any other empty
+ * chunk announces the COMMIT.  The entry of kind RAFT_ENTRY_TRANSACTION ends with the header that the next chunk
+ * would have.
  *
  * An entry of kind RAFT_ENTRY_RELEASE has a uint64: no later entry refers to a chunk before that
  * index, or, if it is 0, before this entry.
@@ -44,7 +44,7 @@ raft_chunk_decode(const uint8_t data[RAFT_CHUNK_HEAD])
 	return (RaftChunkHead) {get_u64(data), get_u32(data + 8)};
 }
 
-/* Is this chunk 0 of a transaction? */
+/* Returns true if the entry is the first chunk (number 0) of a transaction. */
 static inline bool
 raft_chunk_is_first(const RaftEntry *entry)
 {
@@ -53,8 +53,9 @@ raft_chunk_is_first(const RaftEntry *entry)
 }
 
 /*
- * Returns the index of the oldest open chunk after this entry, given that before it; 0 = none.  A
- * transaction commits only in the term in which it began to write, so a no-op closes all chunks.
+ * Returns the log index of the oldest chunk that may still be needed after this entry, or 0 if there is none.  The
+ * caller passes that index as it was before the entry.  A transaction commits only in the term in which it began
+ * to write, so no earlier chunk is needed after a new leader's no-op.
  */
 static inline RaftIndex
 raft_oldest_chunk_after(RaftIndex oldest, RaftIndex index, const RaftEntry *entry)

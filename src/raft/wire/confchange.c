@@ -112,7 +112,7 @@ check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n
 	return leaders > 0 ? RAFT_CONFCHANGE_NEEDED : RAFT_CONFCHANGE_NO_LEADER;
 }
 
-/* Of one member: is everything as before? */
+/* Returns true if these two descriptions of a member are the same in every respect. */
 static bool
 is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 {
@@ -195,7 +195,7 @@ have_caught_up(const RaftStatus *leader)
 	return true;
 }
 
-/* Returns a member's kind in the joint configuration .. */
+/* Returns the flags that a member gets in the joint configuration. */
 static uint8_t
 joint_kind(uint8_t flags)
 {
@@ -210,7 +210,7 @@ joint_kind(uint8_t flags)
 	return stays;
 }
 
-/* .. and in the one after it; 0 = the member is removed. */
+/* Returns the flags that a member gets in the configuration after the joint one; 0 = the member is removed. */
 static uint8_t
 kind_after_joint(uint8_t flags)
 {

@@ -24,15 +24,16 @@
 #include "raft/wire/config.h"
 
 /*
- * The ids of a configuration's members differ modulo this number, and none is a multiple of it.  So four bits
- * of a position are enough to say which member has decoded an event, with 0 for any (logical/slots/plugin.c).
+ * The ids of a configuration's members differ modulo this number, and none is a multiple of it.  So logical
+ * decoding needs only four bits of an LSN to say which member has decoded a change, with 0 for any member
+ * (logical/slots/plugin.c).
  */
 #define RAFT_ID_MODULUS		(RAFT_MAX_MEMBERS + 1)
 
 /* The members of a configuration.  Names and connection strings point into the decoded bytes. */
 typedef struct RaftMembers
 {
-	RaftNodeId	highest_id;		/* that was ever assigned */
+	RaftNodeId	highest_id;		/* highest node id that was ever assigned */
 	uint32_t	n;
 	RaftMemberInfo item[RAFT_MAX_MEMBERS];
 } RaftMembers;

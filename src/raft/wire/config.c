@@ -32,7 +32,8 @@ is_valid_kind(uint8_t flags)
 		case RAFT_MEMBER_LEARNER | RAFT_MEMBER_JOINING:
 		case RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING:
 		case RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | RAFT_MEMBER_LEARNER:
-			return (flags & RAFT_MEMBER_OUTGOING) == 0; /* these wait for a joint configuration */
+			return (flags & RAFT_MEMBER_OUTGOING) == 0; /* a member keeps these flags only until the joint
+														 * configuration */
 	}
 	return false;
 }
@@ -45,7 +46,7 @@ is_valid_member(const RaftMemberInfo *member, RaftNodeId previous)
 		member->conninfo_size <= RAFT_MAX_CONNINFO;
 }
 
-/* A witness cannot lead, so a configuration needs a voter that is none. */
+/* Returns true if some member may lead. A configuration needs a voter that is not a witness. */
 static bool
 may_lead(uint8_t flags)
 {

@@ -35,14 +35,18 @@ typedef struct RaftMemberInfo
 } RaftMemberInfo;
 
 /*
- * Returns the number of bytes written, 0 if out is too small or the members are invalid.
- * highest_id may be 0 if no higher id than those of the members was ever assigned.
+ * Encodes a configuration with these members into "out".  Returns the number of bytes written, or 0 if "out" is
+ * too small or the members are invalid.  highest_id may be 0 if no higher id than those of the members was ever
+ * assigned.
  */
 extern size_t raft_config_encode(uint8_t *out, size_t out_size,
 								 const RaftMemberInfo *members, uint32_t n_members,
 								 RaftNodeId highest_id);
 
-/* info may be NULL.  Ids must be ascending, all flags known, and some voter must have data. */
+/*
+ * Decodes the payload of a configuration entry into *config and, unless that is NULL, into the array "info".
+ * Fails unless the ids are ascending, all flags are known, and some voter has data.
+ */
 extern RaftDecodeResult raft_config_decode(const uint8_t *data, size_t size,
 										   RaftConfig *config,
 										   RaftMemberInfo info[RAFT_MAX_MEMBERS]);

@@ -20,8 +20,8 @@
  *		 0	uint16	protocol version
  *
  * Between frames, the caller may send a keepalive, which the recipient answers with another one.
- * It is a message of one byte, and so shorter than any frame.  So is a position, one uint64, by
- * which the caller says up to which index its log is both durable and committed.
+ * It is a message of one byte, and so shorter than any frame.  The same goes for a message of one uint64, by which
+ * the caller says up to which index its log is both durable and committed.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,34 +47,34 @@ typedef struct RaftBytes
 typedef struct RaftIntroduction
 {
 	RaftNodeId	id;
-	uint64_t	log_id;			/* random number that identifies its log */
+	uint64_t	log_id;			/* random number that identifies the sender's log */
 	uint64_t	recipient_log;	/* same for the recipient's log, which only members know; 0 =
 								 * unknown */
 	uint64_t	boot;
-	uint64_t	incarnation;	/* random number of this start */
+	uint64_t	incarnation;	/* random number that identifies this start of the sender */
 	RaftIndex	last;			/* last index of its log */
 	RaftTerm	term;			/* its current term */
-	uint64_t	major_version;	/* of its PostgreSQL, such as 15 */
+	uint64_t	major_version;	/* major version of its PostgreSQL, such as 15 */
 	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
-	RaftBytes	former;			/* incarnations of earlier starts, uint64 each */
+	RaftBytes	former;			/* "incarnation" of each earlier start, as an array of uint64 */
 } RaftIntroduction;
 
-/* Returns the number of bytes written, 0 if out is too small. */
+/* Encodes an introduction into "out". Returns the number of bytes written, or 0 if "out" is too small. */
 extern size_t raft_introduction_encode(uint8_t *out, size_t out_size,
 									   const RaftIntroduction *introduction);
 
-/* The texts point into bytes. */
+/* Decodes an introduction. The texts in the result point into "bytes". */
 extern RaftDecodeResult raft_introduction_decode(const uint8_t *bytes, size_t size,
 												 RaftIntroduction *introduction);
 
-/* Returns true if this was one of the sender's earlier starts. */
+/* Returns true if the introduction lists this incarnation among the sender's earlier starts. */
 extern bool raft_introduction_remembers(const RaftIntroduction *introduction, uint64_t incarnation);
 
 extern void raft_hello_encode(uint8_t out[RAFT_HELLO_BYTES], uint16_t version);
 
-/* Returns the version, 0 if these bytes are not a hello. */
+/* Returns the protocol version in a hello message, or 0 if these bytes are not one. */
 extern uint16_t raft_hello_decode(const uint8_t *bytes, size_t size);
 
 #endif							/* RAFT_WIRE_GREETING_H */

@@ -50,7 +50,7 @@ flag(Body *body, bool *value)
 	*value = word == 1;
 }
 
-/* A field with values from 0 to "most".  Returns what was read or written. */
+/* Reads or writes a field whose valid values are 0 to "most", and returns the value. */
 static uint32_t
 small(Body *body, uint32_t value, uint32_t most)
 {
@@ -152,7 +152,7 @@ is_any(const RaftMessage *message)
 	return true;
 }
 
-/* Can the sender's log have an entry with this index and term?  Index 0 means none. */
+/* Returns true if the sender's log could have an entry with this index and term. Index 0 means no entry. */
 static bool
 is_entry(const RaftMessage *message, RaftIndex index, RaftTerm term)
 {
@@ -165,7 +165,7 @@ is_ask(const RaftMessage *message)
 	return is_entry(message, message->ask.last, message->ask.last_term);
 }
 
-/* The terms of entries never decrease. */
+/* Returns true if an APPEND message is plausible. In particular, the terms of its entries must never decrease. */
 static bool
 is_append(const RaftMessage *message)
 {
@@ -197,7 +197,10 @@ is_rejected(const RaftMessage *message)
 		is_entry(message, message->rejected.hint, message->rejected.hint_term);
 }
 
-/* Only the leader itself proposes the core's kinds, and those that belong to transactions. */
+/*
+ * Returns true if a FORWARD message is plausible.  It must have no entries of the core's kinds, nor any that
+ * belong to transactions, since only the leader itself proposes those.
+ */
 static bool
 is_forward(const RaftMessage *message)
 {

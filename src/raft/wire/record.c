@@ -10,7 +10,10 @@
 
 #define XID_OFFSET	60
 
-/* Returns the xid's part of the checksum.  So the xid can change without a pass over the data. */
+/*
+ * Returns the xid's contribution to a record's checksum.  We XOR that in separately, so that the xid can be
+ * changed without another pass over the data.
+ */
 static uint32_t
 xid_checksum(const uint8_t header[RAFT_RECORD_HEADER])
 {

@@ -2,8 +2,7 @@
  *
  * request.h
  *	  Data of an entry of kind RAFT_ENTRY_REQUEST: a command with the id of the request that it
- *	  belongs to.  Transactions with such an id, and RAFT_ENTRY_ABORT, have the same without a
- *	  command.
+ *	  belongs to.  Transactions with such an id, and RAFT_ENTRY_ABORT, have the same data, but without a command.
  *
  *		 0	uint8[16]	id
  *		16	uint64		how long its result is kept, microseconds

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * database_options.c
- *	  IS_TEMPLATE and ALLOW_CONNECTIONS, if they are set by UPDATE pg_database.
+ *	  Replicates IS_TEMPLATE and ALLOW_CONNECTIONS if they are set by UPDATE pg_database.
  *
  * ALTER DATABASE got these options only in PostgreSQL 9.5, so many tools still update the catalog.  Either
  * way, they are replicated like the database's owner (replication/ddl/role_statements.c).

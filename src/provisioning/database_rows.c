@@ -3,17 +3,17 @@
  * database_rows.c
  *	  Decides and writes the states of the rows of raft.databases.
  *
- * The leader's reconciler is the only writer of that table, except for new names (renames.c).
- * A row moves through these states:
+ * The leader's reconciler worker is the only writer of that table, except for new names (renames.c).  A row
+ * moves through these states:
  *
  *	creating	the other servers join the database's group, and nobody admits clients
  *	ready		a majority of the servers votes in that group
  *	dropping	the servers drop the database, and its name is still taken
  *	dropped		too few servers still run a node of the database to elect a leader
  *
- * A row that is "creating" becomes "dropped" unless its statement is still running on the leader.
- * Rows are never deleted, since a server may return at any time: a database that has had a node is
- * dropped only for a row that has its id and says so.
+ * A row that is "creating" becomes "dropped" unless its statement is still running on the leader.  Rows are
+ * never deleted, since a server may return at any time: a database that has had a node is dropped only if a
+ * row with its id says so.
  *
  *-------------------------------------------------------------------------
  */
@@ -62,7 +62,10 @@ assert_transition(const RaftReconcilerPass *pass, const RaftDatabase *database, 
 	{
 		raft_assert(OidIsValid(database->oid) && raft_row_state_of_name(pass, database->name) == RAFT_DATABASE_NONE);
 
-		/* A row that is "creating" can be dropped unasked, so clients must not have written yet. */
+		/*
+		 * A database whose row is "creating" can be dropped without DROP DATABASE, so no client may have
+		 * written to it yet.
+		 */
 		raft_assert(state == RAFT_DATABASE_READY ||
 					(state == RAFT_DATABASE_CREATING && raft_statement_is_waiting(database, state)));
 	}
@@ -158,8 +161,8 @@ RaftDatabaseState
 raft_next_row_state(const RaftReconcilerPass *pass, const RaftDatabase *database)
 {
 	/*
-	 * raft_recover() may have lost the entry that made the database ready, or have gone back to
-	 * undo its drop.  So keep whatever has a node.
+	 * raft_recover() may have lost the entry that made the database ready, or have gone back to undo its
+	 * drop.  So we keep any database that has a node.
 	 */
 	if (database->is_inherited && raft_database_is_pending(database->row))
 		return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED;
@@ -173,8 +176,8 @@ raft_next_row_state(const RaftReconcilerPass *pass, const RaftDatabase *database
 				return RAFT_DATABASE_CREATING;
 
 			/*
-			 * An adopted or recovered database has data, so its name is taken at once.  After a
-			 * failover, clients must wait for it rather than create it anew.
+			 * An adopted or recovered database has data, so its name is taken at once.  After a failover,
+			 * clients must wait for it rather than create it again.
 			 */
 			if (raft_database_awaits_adoption(database->oid) || raft_leading_term(database->oid) != 0)
 				return RAFT_DATABASE_READY;

@@ -13,7 +13,7 @@
 /* A database of this server, a row of raft.databases, or both. */
 typedef struct RaftDatabase
 {
-	const char *name;			/* on this server; from the row if it has no copy */
+	const char *name;			/* its name on this server; from the row if the server has no copy */
 	int64		id;				/* from the row or the label; 0 = neither has one */
 	Oid			oid;			/* InvalidOid if no database of this server has the id */
 	bool		has_node;		/* it has a node on this server, running or not */
@@ -26,7 +26,7 @@ typedef struct RaftDatabase
 	RaftMembersComparison members;	/* how its group compares with the main group */
 } RaftDatabase;
 
-/* What the reconciler has found at the start of a pass over all databases. */
+/* What the reconciler worker has found at the start of a pass over all databases. */
 typedef struct RaftReconcilerPass
 {
 	RaftGroup  *main_group;
@@ -41,15 +41,16 @@ extern RaftDatabaseState raft_row_state_of_name(const RaftReconcilerPass *pass, 
 extern bool raft_statement_is_waiting(const RaftDatabase *database, RaftDatabaseState state);
 
 /*
- * Inserts or updates a database's row.  We compare the terms once the transaction has an xid,
- * because from then on the write fence keeps it from committing in a later term.
+ * Inserts or updates a database's row in raft.databases.  Raises an ERROR if the term has changed since the
+ * pass has read the rows.  We check that once the transaction has an xid, because from then on the write
+ * fence prevents it from committing in a later term.
  */
 extern void raft_write_database_row(const RaftReconcilerPass *pass, const RaftDatabase *database,
 									RaftDatabaseState state);
 
 /*
- * Returns how many other members with one of these flags may still run a node of the database,
- * because they say so or cannot be asked.  The question also wakes their reconcilers.
+ * Returns how many other members with one of these flags may still run a node of the database: those that
+ * say so, and those that we cannot ask.  The question also wakes their reconcilers.
  */
 extern int	raft_count_copies(const RaftReconcilerPass *pass, const RaftDatabase *database, uint8 flags);
 

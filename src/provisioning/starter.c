@@ -10,7 +10,7 @@
  * starter first calls raft.node_status() on all listed members:
  *
  *	if one of them has a leader				it joins as a new member, in place of its former self
- *	if all are empty or forming this group	it founds the group with them
+ *	if all are empty or forming this group	it bootstraps the group with them
  *	otherwise								it says why it waits, and asks again
  *
  * A database that has data is left alone.  There an administrator's raft_start() begins a group of
@@ -54,9 +54,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * The starter's delay between its tries to found or join a group, in milliseconds.  It doubles from
- * FIRST_DELAY_MS up to LONGEST_DELAY_MS.  We have to poll, because a server that comes up does not
- * tell us.
+ * The starter's delay between its attempts to bootstrap or join a group, in milliseconds.  It doubles from
+ * FIRST_DELAY_MS up to LONGEST_DELAY_MS.  We have to poll, because a server that comes up does not tell us.
  */
 #define FIRST_DELAY_MS		25
 #define LONGEST_DELAY_MS	2000
@@ -99,7 +98,7 @@ publish_reason(const char *message)
 /* --- the decision --- */
 
 /*
- * Raises an ERROR unless all n answers to raft.node_status() allow founding the group.  The message
+ * Raises an ERROR unless all n answers to raft.node_status() allow bootstrapping the group.  The message
  * names the members that stand in the way, and becomes the reason why the starter waits.
  */
 static void
@@ -131,15 +130,15 @@ check_may_bootstrap(const RaftAnswer *answers, int n, const RaftNodeRow *wanted)
 		ereport(ERROR,
 				(errmsg_internal("%s", text.data),
 				 causes->len > 0 ? errdetail_internal("%s", causes->data) : 0,
-				 errhint("A new group is founded only when all of \"raft_pg.members\" answer that they belong to none.  If one has data, call raft_start() there.")));
+				 errhint("A new group is bootstrapped only when all of \"raft_pg.members\" answer that they belong to none.  If one has data, call raft_start() there.")));
 }
 
 /*
- * Drops the extension if this node has tried to found the group, but the group was formed with
- * another log for this node's name.  The starter's next try then joins the group instead.  "answer"
- * is the result of raft.node_status() on a member that has a leader; it has the log id that the group
- * has recorded for our name, or 0.  We read our own log id after that answer, so the group cannot
- * have recorded a log of ours that we do not know yet.
+ * Drops the extension if this node has tried to bootstrap the group, but the group was formed with another
+ * log for this node's name.  The starter's next attempt then joins the group instead.  "answer" is the
+ * result of raft.node_status() on a member that has a leader; it has the log id that the group has recorded
+ * for our name, or 0.  We read our own log id after that answer, so the group cannot have recorded a log of
+ * ours that we do not know yet.
  */
 static void
 discard_if_left_out(const RaftAnswer *answer)
@@ -157,8 +156,8 @@ discard_if_left_out(const RaftAnswer *answer)
 }
 
 /*
- * Returns true if this node waits to found a group by settings that have been changed since.  It has
- * no log yet, so nothing is lost if it starts anew.
+ * Returns true if this node is waiting to bootstrap a group with settings that have been changed since.  It
+ * has no log yet, so nothing is lost if it starts again.
  */
 static bool
 is_outdated(const RaftGivenMembers *members)
@@ -171,10 +170,10 @@ is_outdated(const RaftGivenMembers *members)
 }
 
 /*
- * Returns true if the starter need not found or join a group for this database, and sets *has_node
- * to whether the database has a Raft node.  With a node, that is so once its group is formed, or if
- * the node is alone, is stopped or has user objects.  Without a node, it is so if raft_find_data()
- * finds something, which is logged.
+ * Returns true if the starter need not bootstrap or join a group for this database, and sets *has_node to
+ * whether the database has a Raft node.  With a node, that is so once its group is formed, or if the node
+ * is alone, is stopped or has user objects.  Without a node, it is so if raft_find_data() finds something,
+ * which is logged.
  */
 static bool
 is_settled(bool *has_node)
@@ -196,9 +195,9 @@ is_settled(bool *has_node)
 }
 
 /*
- * Asks all members in raft_pg.members, and joins or founds the group as their answers allow.  If this
- * database has a node already, only drops the extension if that node can never become a member.
- * Returns true if this process must exit, because the database is getting another locale.
+ * Asks all members in raft_pg.members, and joins or bootstraps the group as their answers allow.  If this
+ * database has a node already, only drops the extension if that node can never become a member.  Returns
+ * true if this process must exit, because the database is getting another locale.
  */
 static bool
 bootstrap_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bool has_node)
@@ -233,12 +232,12 @@ bootstrap_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bo
 
 /*
  * Does the next thing that the database needs: creates the database, the extension or the role, or
- * founds or joins the group.  Must be called in a transaction.  Returns true if this process should
- * exit, and false if the function should be called again.  Raises an ERROR, which gives the reason,
- * if the step is not possible yet.  Sets *has_advanced if the next step can follow at once.
+ * bootstraps or joins the group.  Must be called in a transaction.  Returns true if this process should
+ * exit, and false if the function should be called again.  Raises an ERROR, which gives the reason, if the
+ * step is not possible yet.  Sets *has_advanced if the next step can follow at once.
  *
- * While the database does not exist, the starter is connected to template1.  It never waits there,
- * since CREATE DATABASE could not copy template1 meanwhile.  It exits, and the launcher starts
+ * While the database does not exist, the starter is connected to template1.  It never waits there, since
+ * CREATE DATABASE could not copy template1 while we are connected.  It exits, and the launcher starts
  * another starter in the new database.
  */
 static bool
@@ -278,9 +277,9 @@ attempt(const char *database, bool *has_advanced)
 }
 
 /*
- * Handles an ERROR of the starter's try to found or join a group, in PG_CATCH(): aborts the
- * transaction, publishes the message for raft_state() as the reason why the starter waits, and
- * logs it unless it was logged recently.
+ * Handles an ERROR of the starter's attempt to bootstrap or join a group, in PG_CATCH(): aborts the
+ * transaction, publishes the message for raft_state() as the reason why the starter waits, and logs it
+ * unless it was logged recently.
  */
 static void
 report_wait(const char *database)

@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * template_log.c
- *	  Keeps createdb() from copying the template's raft.log, which can have gigabytes.
+ *	  Prevents createdb() from copying the template's raft.log, which can have gigabytes.
  *
  * CreateDatabaseUsingWalLog() reads the pages of the template's pg_class, and copies the file of each
  * row that our transaction sees.  It has no hook.  So we delete the log's row in our transaction, and
  * undo that in both databases before we commit.  No other process ever sees the row as deleted: after an
  * error or a crash in between, the deletion is that of an aborted transaction.
  *
- * heap_delete() cannot work in another database, so we change the tuple's header ourselves, and write
- * the whole page to the WAL.  The caller's lock keeps everybody out who could change or vacuum pg_class.
+ * heap_delete() cannot work in another database, so we change the tuple's header ourselves, and write the
+ * whole page to the WAL.  The caller's lock keeps out every process that could change or vacuum pg_class.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,7 +35,10 @@
 /* The number of heap pages that one page of a visibility map describes. */
 #define PAGES_PER_MAP_PAGE	((BLCKSZ - MAXALIGN(SizeOfPageHeaderData)) * BITS_PER_BYTE / BITS_PER_HEAPBLOCK)
 
-/* Returns the file with this number in a database.  InvalidOid stands for its default tablespace. */
+/*
+ * Returns the file with this number in a database.  A "tablespace" of InvalidOid stands for the database's
+ * default tablespace.
+ */
 static RaftRelFile
 file_in(Oid database, Oid tablespace, Oid number)
 {
@@ -63,7 +66,10 @@ lock_page(RaftRelFile file, ForkNumber fork, BlockNumber block)
 	return buffer;
 }
 
-/* Returns the TID of the row in the file "classes" of pg_class that has the file "log". */
+/*
+ * Returns the TID of the pg_class row whose relation has the file "log".  "classes" is the file of that
+ * pg_class.
+ */
 static ItemPointerData
 find_row(RaftRelFile classes, RaftRelFile log)
 {

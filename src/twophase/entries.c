@@ -5,10 +5,10 @@
  *
  * Both are of kind RAFT_ENTRY_TRANSACTION, so they can have chunks and join commit groups.
  *
- * PREPARE TRANSACTION sends a RAFT_SEGMENT_PREPARE, then the segments that COMMIT would send, and
- * last a RAFT_SEGMENT_LOCKS.  The first has the flags (1 byte), the gid and the key of the owner.
- * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has a RaftResolution (1
- * byte) and the gid.  Strings end with a zero byte.
+ * PREPARE TRANSACTION sends a RAFT_SEGMENT_PREPARE, then the segments that COMMIT would send, and last a
+ * RAFT_SEGMENT_LOCKS.  The RAFT_SEGMENT_PREPARE has the flags (1 byte), the gid and the key of the owner.
+ * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has a RaftResolution (1 byte)
+ * and the gid.  Strings end with a zero byte.
  *
  *-------------------------------------------------------------------------
  */
@@ -79,7 +79,10 @@ raft_twophase_decided_gid(const RaftEntry *entry)
 
 /* --- storing --- */
 
-/* Returns true for a segment whose effect no rollback would undo on a single server. */
+/*
+ * Returns true for a segment that we apply at PREPARE already, because on a plain server no rollback would
+ * undo its effect either.  An example is nextval().
+ */
 static bool
 applies_at_once(const RaftSegment *segment)
 {
@@ -88,7 +91,10 @@ applies_at_once(const RaftSegment *segment)
 		 !raft_sequence_is_transactional(segment->data, segment->size));
 }
 
-/* Returns the next part of a transaction's changes as a bytea.  Completes "head", the row of part 0. */
+/*
+ * Returns the next part of a transaction's changes as a bytea.  Locks and padding go into "head" instead,
+ * which is the row of part 0.
+ */
 static Datum
 collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
 {
@@ -110,7 +116,10 @@ collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
 	return PointerGetDatum(pq_endtypsend(&part));
 }
 
-/* Stores a transaction in raft.in_doubt.  Part 0 comes last, since it has the locks. */
+/*
+ * Stores a transaction in raft.in_doubt.  We insert part 0 last, since it has the locks, which come at the
+ * end of the entry.
+ */
 static void
 store(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
 {
@@ -135,7 +144,7 @@ store(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
 
 /* --- applying --- */
 
-/* An iterator over stored segments.  Each part poses as an entry of no term. */
+/* An iterator over the segments in raft.in_doubt.  We present each part as a log entry without a term. */
 typedef struct StoredSegments
 {
 	RaftSegments segments;
@@ -201,8 +210,9 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 }
 
 /*
- * A session stores the index of prepared DDL in raft.defined only after it has committed the
- * local prepared transaction.  Later entries wait for that, so only the last one can lack it.
+ * A session stores the index of prepared DDL in raft.defined only after it has committed the local prepared
+ * transaction.  If the session did not get that far, we store the index here.  Later entries wait for that
+ * step, so it can be missing only for the last entry.
  */
 void
 raft_twophase_complete_entry(RaftGroup *group, RaftIndex index)

@@ -1,15 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * fallback_locks.c
- *	  Protects the rows that a prepared transaction may have locked on an earlier leader.
+ *	  Fallback table locks, which protect the rows that a prepared transaction may have locked on an earlier
+ *	  leader.
  *
- * PostgreSQL keeps row locks in the tuples, and has no list of them.  A new local prepared transaction gets those of
- * the rows that it changes.  For all others, and for predicate locks, it takes a "fallback table lock" on the
- * table.
+ * PostgreSQL keeps row locks in the tuples, and has no list of them.  When a new leader makes a local
+ * prepared transaction, that gets the locks on the rows that it changes.  But we cannot know which rows the
+ * client has only locked, as by SELECT FOR UPDATE, nor its predicate locks.  In their place, the
+ * transaction takes a fallback table lock on the whole table.
  *
- * A fallback table lock is an object lock in ShareLock mode, so fallback table locks do not conflict with each other, as real
- * table locks would.  A session passes a fallback table lock by taking and releasing a conflicting lock.  It need
- * not keep that, since its commit fails if fallback table locks have been taken meanwhile.
+ * A fallback table lock is an object lock in ShareLock mode.  So two of them never conflict, whereas real
+ * table locks would.  A session "passes" a fallback table lock by taking a conflicting lock and releasing
+ * it at once.  The session need not keep its lock, since its commit fails if new fallback table locks have
+ * been taken after it has passed.
  *
  *-------------------------------------------------------------------------
  */
@@ -39,8 +42,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * What a fallback table lock keeps sessions from doing.  The value is the objsubid of a lock on class pg_class,
- * which PostgreSQL never uses.  InvalidOid in place of a table stands for the database.
+ * What a fallback table lock prevents sessions from doing.  The value is the objsubid of a lock on class
+ * pg_class, which PostgreSQL never uses.  InvalidOid in place of a table stands for the database.
  */
 typedef enum FallbackLock
 {
@@ -59,7 +62,10 @@ static struct
 	int			flags;			/* the result of raft_fallback_locks_flags() */
 }			transaction;
 
-/* The value of RaftTwoPhase.fallback_locked_at since which this session has seen all fallback table locks gone. */
+/*
+ * The value of RaftTwoPhase.fallback_locked_at for which this session has found that all fallback table
+ * locks are gone.
+ */
 static uint64 gone_since = 0;
 
 static LOCKTAG
@@ -73,7 +79,10 @@ tag_of(Oid database, Oid table, FallbackLock fallback_lock)
 
 /* --- which fallback table locks a transaction needs --- */
 
-/* Appends a fallback table lock.  A query does not list the partitions to which it routes rows, only the root. */
+/*
+ * Appends a fallback table lock to the list.  For a partition we also lock its ancestors, because a query
+ * does not list the partitions to which it routes rows, only the root.
+ */
 static List *
 add_fallback_lock(List *fallback_locks, Oid table, FallbackLock fallback_lock)
 {
@@ -135,13 +144,14 @@ is_keyless(Oid oid)
 }
 
 /*
- * Returns true if the client may have changed a row of this table that the local prepared transaction has not locked.
+ * Returns true if the client may have changed a row of this table that the new local prepared transaction
+ * has not locked.
  *
- * A write set leaves out an update that changes nothing, and has a deletion and an insertion for
- * one that changes a key.  The first row would not be locked, and who waits for the second would
- * find it gone.  That also holds for a row that has left its partition, which PostgreSQL counts as
- * deleted.  Without a key, the local prepared transaction may have updated or deleted its own new row instead of an
- * equal old one.
+ * A write set leaves out an update that changes nothing, so its row would not be locked.  An update that
+ * changes a key is sent as a deletion and an insertion, so a session that waits for that row would find it
+ * deleted.  The same holds for a row that has moved to another partition, which PostgreSQL's statistics
+ * count as deleted.  And in a table without a key, the local prepared transaction may have updated or
+ * deleted its own new row instead of an equal old one.
  */
 static bool
 is_missing_row_locks(int flags, const RaftWrittenTable *table)
@@ -191,7 +201,7 @@ plan_flag(const Plan *plan)
 		RAFT_IN_DOUBT_UPSERT : 0;
 }
 
-/* Records that the transaction writes or locks rows by this query, and how. */
+/* Records that this query makes the transaction write or lock rows, and collects the flags that say how. */
 static void
 note_query(const PlannedStmt *query, uint64 fallback_locked_at)
 {
@@ -217,7 +227,10 @@ raft_fallback_locks_flags(void)
 
 /* --- passing fallback table locks --- */
 
-/* Returns true once nobody has this fallback table lock.  Unless it may wait, returns false if somebody has. */
+/*
+ * Waits until no transaction holds this fallback table lock, and returns true.  If "may_wait" is false,
+ * returns false instead of waiting.
+ */
 static bool
 pass_in(Oid database, Oid table, FallbackLock fallback_lock, bool may_wait)
 {
@@ -239,7 +252,10 @@ raft_fallback_locks_exist(Oid database)
 	return !pass_in(database, InvalidOid, FALLBACK_LOCK_ANY, false);
 }
 
-/* Returns RaftTwoPhase.fallback_locked_at, or 0 in a process that fallback table locks do not concern. */
+/*
+ * Returns when a recovered prepared transaction last took fallback table locks, or 0 if none has, or if
+ * this process is exempt from such locks.
+ */
 static uint64
 last_fallback_lock(void)
 {
@@ -249,7 +265,10 @@ last_fallback_lock(void)
 		pg_atomic_read_u64(&group->twophase->fallback_locked_at);
 }
 
-/* Returns false if an earlier call has found that those fallback table locks are all gone. */
+/*
+ * Returns true if any of the fallback table locks that were taken at this time may still be held.  We
+ * return false only if an earlier call has found them all gone.
+ */
 static bool
 may_exist(uint64 fallback_locked_at)
 {
@@ -261,8 +280,8 @@ may_exist(uint64 fallback_locked_at)
 }
 
 /*
- * Raises ERROR 40001.  A subscription's worker ends instead, and its successor tries again; after an
- * ERROR, disable_on_error would blame the subscription.
+ * Raises ERROR 40001 for a conflict with a fallback table lock.  A subscription's worker exits with FATAL
+ * instead, and its successor tries again: after an ERROR, disable_on_error would disable the subscription.
  */
 static void
 report_conflict(void)
@@ -277,8 +296,10 @@ report_conflict(void)
 }
 
 /*
- * Raises ERROR 40001 if this transaction is SERIALIZABLE, and so is a guarded one that has used the
- * table, or that has committed since our snapshot.  The checks follow the steps of such a commit.
+ * Raises ERROR 40001 if this transaction is SERIALIZABLE, and may conflict with a SERIALIZABLE prepared
+ * transaction whose predicate locks we do not know.  That is so if the other transaction has used this
+ * table, or has committed since our MVCC snapshot.  We check in the order in which such a commit proceeds,
+ * so that we cannot miss one.
  */
 static void
 check_serializable(Oid table, bool has_fallback_locks)
@@ -302,7 +323,10 @@ raft_fallback_locks_before_serializable(void)
 											  FALLBACK_LOCK_SERIALIZABLE), false);
 }
 
-/* We get our xid only now, so a snapshot in which it has ended contains that commit. */
+/*
+ * We get our own xid only now, after the prepared transaction has committed.  So an MVCC snapshot in which
+ * our xid has ended also sees that commit.
+ */
 void
 raft_fallback_locks_after_serializable(RaftGroup *group)
 {
@@ -324,9 +348,10 @@ fence_raises(void)
 }
 
 /*
- * Returns true if the fallback table locks must be passed again, because the applier has released them only to
- * take them anew.  Waits for that at the write fence.  *since is fence_raises() from before the
- * last attempt, and is updated.  A transaction that has written cannot commit any more.
+ * Returns true if the session must pass the fallback table locks again, because the applier has released
+ * them only to take them again.  In that case we first wait at the write fence until it has done so.
+ * *since is the value of fence_raises() before the last attempt, and we update it.  A transaction that has
+ * already written cannot commit after this.
  */
 static bool
 await_new_fallback_locks(uint64 *since)
@@ -339,8 +364,8 @@ await_new_fallback_locks(uint64 *since)
 }
 
 /*
- * Waits at the fallback table locks for the rows that a query writes or locks.  Unbuilt keys come first, or their
- * builder would wait for us, and so for a decision.
+ * Waits at the fallback table locks for the rows that a query writes or locks.  We wait for unbuilt keys
+ * first.  Otherwise the index builder would wait for us, and so for the prepared transaction's decision.
  */
 static void
 pass_for_query(const PlannedStmt *query)
@@ -374,8 +399,9 @@ pass_for_query(const PlannedStmt *query)
 }
 
 /*
- * The snapshot is renewed even without a wait, since the last fallback table lock may have gone just after it was
- * taken.  For the same reason, only a query that needs this calls may_exist().
+ * We renew the query's MVCC snapshot even if we did not wait, since the last fallback table lock may have
+ * been released just after the snapshot was taken.  For the same reason, we call may_exist() only for a
+ * query that needs to pass these locks.
  */
 void
 raft_fallback_locks_before_query(QueryDesc *query, int eflags)
@@ -412,8 +438,8 @@ raft_fallback_locks_before_query(QueryDesc *query, int eflags)
 }
 
 /*
- * Most DDL on a table waits for the transaction's real locks.  But WaitForLockers(), which DDL with
- * CONCURRENTLY uses, overlooks those that the applier keeps outside a transaction.
+ * Most DDL on a table waits for the prepared transaction's real locks.  But WaitForLockers(), which DDL
+ * with CONCURRENTLY uses, overlooks those that the applier keeps outside a transaction.
  */
 void
 raft_fallback_locks_before_statement(Node *statement)
@@ -441,8 +467,9 @@ raft_fallback_locks_before_statement(Node *statement)
 }
 
 /*
- * Large objects, most DDL, subscriptions and the writes of C functions pass no fallback table lock beforehand.
- * Nor, from PostgreSQL 19 on, does the check of a foreign key.
+ * We check again at the commit, because large objects, most DDL, subscriptions and the writes of C
+ * functions do not pass the fallback table locks beforehand.  From PostgreSQL 19 on, the check of a foreign
+ * key does not either.
  */
 void
 raft_fallback_locks_before_commit(void)

@@ -3,8 +3,9 @@
  * in_doubt.c
  *	  Reads and writes raft.in_doubt, in which every node has the group's prepared transactions.
  *
- * A transaction's changes are divided into parts between two segments.  Each part but the last has
- * at least RAFT_SEGMENT_BYTES, so the size of a part tells whether another one follows.
+ * A transaction's changes are divided into parts, one for each row, and we never split a segment.  Each
+ * part but the last has at least RAFT_SEGMENT_BYTES, so the size of a part tells whether another one
+ * follows.
  *
  *-------------------------------------------------------------------------
  */
@@ -52,10 +53,11 @@ raft_in_doubt_insert(const RaftInDoubt *row)
 }
 
 /*
- * Returns the contents of a tuple, into which the result points.
+ * Returns the contents of a tuple of raft.in_doubt.  The result points into the tuple.
  *
- * Nobody locks these rows, so xmax is never a MultiXactId.  The client's transaction had its xid
- * before the applier stored the row, whereas a later local prepared transaction gets one afterwards.
+ * Nobody locks these rows, so xmax is never a MultiXactId.  The client's transaction had its xid before the
+ * applier stored the row, whereas a later local prepared transaction gets one afterwards.  So we can tell
+ * the two apart by comparing xmax with xmin.
  */
 static RaftInDoubt *
 read_row(Relation table, HeapTuple tuple)
@@ -131,7 +133,10 @@ raft_in_doubt_delete(const char *gid)
 	return row != NULL;
 }
 
-/* SnapshotSelf takes no predicate locks, which could fail a SERIALIZABLE local prepared transaction's deletion. */
+/*
+ * We scan with SnapshotSelf, which takes no predicate locks.  Those could make a SERIALIZABLE transaction
+ * fail when it deletes its rows.
+ */
 List *
 raft_in_doubt_list(void)
 {

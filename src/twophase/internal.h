@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * internal.h
- *	  Declarations shared by the files of this folder.  README.md explains local prepared transactions and fallback table locks.
+ *	  Declarations shared by the files of this folder.  README.md explains local prepared transactions and
+ *	  fallback table locks.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,14 +18,14 @@
 /* This folder's part of a group's shared memory. */
 struct RaftTwoPhase
 {
-	pg_atomic_uint32 has_local_prepared;	/* false if this node certainly has none */
-	pg_atomic_uint32 must_release;	/* must the applier roll back all before its next batch? */
+	pg_atomic_uint32 has_local_prepared;	/* false if this node certainly has no local prepared transaction */
+	pg_atomic_uint32 must_release;	/* must the applier roll them all back before its next batch? */
 	pg_atomic_uint64 fallback_locked_at;	/* raft_now() when fallback table locks were last
 											 * taken; 0 = never */
 
 	/*
-	 * A SERIALIZABLE snapshot must have a higher xmax than this full xid, or it may lack a guarded
-	 * SERIALIZABLE transaction that has committed.
+	 * A SERIALIZABLE transaction's MVCC snapshot must have a higher xmax than this full xid.  Otherwise it
+	 * may not see the commit of a SERIALIZABLE prepared transaction that had fallback table locks.
 	 */
 	pg_atomic_uint64 serializable_after;
 };
@@ -39,7 +40,7 @@ extern pg_atomic_uint32 *raft_reserved_xids;
 #define RAFT_IN_DOUBT_FILES			0x02	/* it may have given relations new files */
 #define RAFT_IN_DOUBT_SERIALIZABLE	0x04
 #define RAFT_IN_DOUBT_FOR_UPDATE	0x08	/* it has executed SELECT FOR UPDATE */
-#define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row, but left it */
+#define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row without updating it */
 #define RAFT_IN_DOUBT_MOVES			0x20	/* it may have moved a row to another partition */
 
 /* One row of raft.in_doubt.  Its two bytea values may be TOAST pointers. */
@@ -50,21 +51,22 @@ typedef struct RaftInDoubt
 	TimestampTz prepared;
 	const char *owner;			/* the key of a role */
 	int			flags;
-	int			padding;		/* what its commit needs: see raft_padding_length() */
+	int			padding;		/* number of padding entries that its commit needs: see raft_padding_length() */
 	Datum		locks;
 	Datum		changes;
 
 	/* These come from the tuple's header. */
 	TransactionId local_prepared;	/* the running transaction that has deleted the row, if any */
-	bool		is_original;	/* is that the one which the client has prepared? */
+	bool		is_original;	/* is that the client's own transaction, rather than one that the applier has
+								 * made? */
 } RaftInDoubt;
 
 /* Inserts a row, and makes it visible to the next command. */
 extern void raft_in_doubt_insert(const RaftInDoubt *row);
 
 /*
- * These return part 0 of one transaction, or NULL; and that of each.  Whatever the isolation level,
- * they see all that has committed.
+ * raft_in_doubt_find() returns part 0 of the transaction with this gid, or NULL.  raft_in_doubt_list()
+ * returns part 0 of each transaction.  Whatever the isolation level, both see all that has committed.
  */
 extern RaftInDoubt *raft_in_doubt_find(const char *gid);
 extern List *raft_in_doubt_list(void);
@@ -83,7 +85,7 @@ extern bool raft_in_doubt_delete(const char *gid);
 
 /* --- entries.c --- */
 
-/* What a decision does. */
+/* What a decision, that is, a COMMIT PREPARED or ROLLBACK PREPARED, does. */
 typedef enum RaftResolution
 {
 	RAFT_ROLLS_BACK,
@@ -136,15 +138,18 @@ extern List *raft_held_locks(void);
 extern void raft_held_locks_acquire(const List *locks, bool for_session);
 
 /*
- * Appends a RAFT_SEGMENT_LOCKS with those of "locks" that a later local prepared transaction needs, and with the tables
- * that the transaction has written.  Raises ERROR 0A000 if a lock forbids PREPARE.
+ * Appends a RAFT_SEGMENT_LOCKS with those of "locks" that a later local prepared transaction needs, and
+ * with the tables that the transaction has written.  Raises ERROR 0A000 if a lock forbids PREPARE.
  */
 extern void raft_held_locks_encode(StringInfo out, const List *locks);
 
 /* Returns the locks of a stored transaction, and sets *tables to its RaftWrittenTables. */
 extern List *raft_held_locks_decode(const RaftInDoubt *transaction, List **tables);
 
-/* Releases those of "locks" that only order commits, which a local prepared transaction must not inherit. */
+/*
+ * Releases those of "locks" whose only purpose is to order commits.  A local prepared transaction must not
+ * inherit them.
+ */
 extern void raft_held_locks_release_ordering(const List *locks);
 
 /* Releases the transaction's locks on system catalogs. */
@@ -165,7 +170,10 @@ extern List *raft_fallback_locks_choose(int flags, const List *locks, const List
 /* Like raft_fallback_locks_before_query(), for a utility statement. */
 extern void raft_fallback_locks_before_statement(Node *statement);
 
-/* Raises ERROR 40001 if the transaction, which is about to end, has got past a fallback table lock. */
+/*
+ * Raises ERROR 40001 if the transaction, which is about to end, has done something that a fallback table
+ * lock should have blocked.
+ */
 extern void raft_fallback_locks_before_commit(void);
 
 /* Call these around the commit of a SERIALIZABLE transaction that has fallback table locks. */
@@ -177,23 +185,35 @@ extern bool raft_fallback_locks_exist(Oid database);
 
 /* --- local_prepared.c --- */
 
-/* Waits for the sessions that are making or committing a local prepared transaction, and locks others out. */
+/*
+ * Waits for the sessions that are making or committing a local prepared transaction, and blocks others from
+ * doing so.
+ */
 extern void raft_local_prepared_lock(void);
 
 /* Rolls back the local prepared transaction of a stored transaction, unless its session has yet to prepare it. */
 extern void raft_local_prepared_release(const RaftInDoubt *row);
 
-/* If this process keeps locks in place of local prepared transactions, raises the write fence and releases them. */
+/*
+ * If this process keeps locks in place of local prepared transactions, raises the write fence and releases
+ * them.
+ */
 extern void raft_kept_locks_release(void);
 
 /* --- lifecycle.c --- */
 
-/* Makes pg_upgrade fail if a stored transaction has catalog rows, whose OIDs it would outdate. */
+/*
+ * Makes pg_upgrade fail if a stored transaction has catalog rows, whose OIDs would be wrong after the
+ * upgrade.
+ */
 extern void raft_twophase_check_upgrade(const Node *statement);
 
 /* --- listing.c --- */
 
-/* One of PostgreSQL's prepared transactions on this server, be it a local prepared transaction or a local one. */
+/*
+ * One of PostgreSQL's own prepared transactions on this server.  It may be the local prepared transaction
+ * of one that the group has stored, or belong to this server alone.
+ */
 typedef struct RaftPreparedXact
 {
 	TransactionId xid;
@@ -203,7 +223,10 @@ typedef struct RaftPreparedXact
 	Oid			database;
 } RaftPreparedXact;
 
-/* These return all of them, in all databases; and the one with this gid, or NULL. */
+/*
+ * raft_prepared_xacts() returns all prepared transactions of this server, in all databases.
+ * raft_prepared_xact_find() returns the one with this gid, or NULL.
+ */
 extern List *raft_prepared_xacts(void);
 extern const RaftPreparedXact *raft_prepared_xact_find(const char *gid);
 
@@ -212,22 +235,23 @@ extern bool raft_twophase_is_replicated(void);
 
 /* --- prepare.c --- */
 
-/* Returns the tag of the lock by which this server's sessions take turns with a gid. */
+/* Returns the tag of the lock that serializes this server's operations on a gid. */
 extern LOCKTAG raft_gid_lock_tag(const char *gid);
 
 /*
- * Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a local prepared transaction.
+ * Returns the tag that a session locks in RowExclusiveLock mode while PostgreSQL prepares a local prepared
+ * transaction.
  */
 extern LOCKTAG raft_preparing_lock_tag(void);
 
 /*
- * Has the group store the current transaction, which PostgreSQL then prepares as its local prepared transaction.  After
- * an ERROR, nothing is stored.  Does nothing for a local transaction.  "gid" is NULL if C code
- * prepares the transaction.
+ * Makes the group store the current transaction, which PostgreSQL then prepares as its local prepared
+ * transaction.  After an ERROR, nothing is stored.  Does nothing for a transaction that is not replicated.
+ * "gid" is NULL if C code prepares the transaction.
  */
 extern void raft_twophase_prepare(const char *gid);
 
-/* Cleans up after that function, once the transaction is prepared or has aborted. */
+/* Cleans up after raft_twophase_prepare(), once the transaction is prepared or has aborted. */
 extern void raft_twophase_prepare_end(const char *gid, bool is_prepared);
 
 #endif							/* RAFT_TWOPHASE_INTERNAL_H */

@@ -3,8 +3,9 @@
  * lifecycle.c
  *	  What becomes of prepared transactions when a node leaves, or is recovered, dropped or upgraded.
  *
- * Only a running group can decide a transaction.  So whoever has stopped a node must not wait for a
- * local prepared transaction, but roll it back.  And whoever removes raft.in_doubt must refuse, or say what is lost.
+ * Only a running group can decide a transaction.  So a process that has stopped a node must not wait for a
+ * local prepared transaction, but roll it back.  And before raft.in_doubt is removed, we must either raise
+ * an error or say what is lost.
  *
  * The functions here also work without a node, and without the extension.
  *
@@ -114,7 +115,10 @@ raft_twophase_check_drop(Oid table)
 		require_none("drop extension " RAFT_EXTENSION, NULL);
 }
 
-/* pg_upgrade's own check finds only local prepared transactions.  Its pg_dump executes LOCK in each old database. */
+/*
+ * pg_upgrade's own check finds only local prepared transactions.  But its pg_dump executes LOCK in each old
+ * database, so we make our check at that statement.
+ */
 void
 raft_twophase_check_upgrade(const Node *statement)
 {

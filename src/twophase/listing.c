@@ -3,8 +3,8 @@
  * listing.c
  *	  Lists the prepared transactions of this server, and replaces the function of pg_prepared_xacts.
  *
- * A transaction manager forgets its decision about a transaction that the view does not show.  So
- * the view shows raft.in_doubt, as of a linearizable read, whether or not this node has local prepared transactions.
+ * A transaction manager forgets its decision about a transaction that the view does not show.  So we show
+ * raft.in_doubt, as of a linearizable read, whether or not this node has local prepared transactions.
  *
  *-------------------------------------------------------------------------
  */
@@ -93,7 +93,7 @@ raft_twophase_is_replicated(void)
 		raft_replicates_database() && raft_adoption_stage() != RAFT_ADOPTION_PREPARING;
 }
 
-/* An error context callback.  The write fence's own messages speak of a commit. */
+/* An error context callback that says why we wait.  The write fence's own messages speak of a commit. */
 static void
 explain_wait(void *arg)
 {
@@ -139,8 +139,8 @@ show(FunctionCallInfo fcinfo, const RaftPreparedXact *prepared)
 }
 
 /*
- * Replaces pg_prepared_xact().  Returns the group's transactions, with the xid of the local prepared transaction or
- * null, and then the server's other ones.
+ * Replaces pg_prepared_xact().  Returns the group's transactions, and then the server's other prepared
+ * transactions.  The xid of a group's transaction is that of its local prepared transaction, or null.
  */
 Datum
 raft_sql_prepared_xact(PG_FUNCTION_ARGS)

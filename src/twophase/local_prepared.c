@@ -1,18 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * local_prepared.c
- *	  Rolls back the local prepared transactions that are in the applier's way, and makes new ones on the leader.
+ *	  Rolls back the local prepared transactions that are in the applier's way, and makes new ones on the
+ *	  leader.
  *
- * Rolling back a local prepared transaction loses nothing: the rows of raft.in_doubt that it has deleted are simply
- * still there.  But its locks go, so the write fence must be raised, and every stored transaction
- * must have its locks again before the fence is lifted.
+ * Rolling back a local prepared transaction loses nothing: the rows of raft.in_doubt that it has deleted
+ * are simply still there.  But its locks are released, so we must raise the write fence, and every stored
+ * transaction must have its locks again before the fence is lifted.
  *
- * If no local prepared transaction can be made, for whatever reason, the applier keeps the transaction's locks itself,
- * as session locks, with fallback table locks on all tables that it has written.  PostgreSQL releases those when
- * a transaction of the applier aborts, so we raise the fence before that, too.
+ * If we cannot make a local prepared transaction, for whatever reason, the applier itself holds the
+ * transaction's locks as session locks, and adds fallback table locks on all tables that the transaction
+ * has written.  We call these "kept locks".  PostgreSQL releases session locks when a transaction of the
+ * applier aborts, so we raise the fence before that, too.
  *
- * It also does so while one of these tables has an unbuilt key.  The index builder would have to wait
- * for a local prepared transaction's decision, and all who write the table wait for the builder.
+ * The applier also uses kept locks while one of these tables has an unbuilt key.  The index builder would
+ * have to wait for a local prepared transaction's decision, and all sessions that write the table wait for
+ * the builder.
  *
  *-------------------------------------------------------------------------
  */
@@ -36,17 +39,16 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* A transaction without a local prepared transaction. */
+/* A stored transaction that has no local prepared transaction, and whose locks the applier keeps. */
 typedef struct Kept
 {
 	char		gid[GIDSIZE];
 	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
-	bool		is_missing_key; /* it is to get a local prepared transaction once its tables have
-								 * their keys */
-	bool		blocks_non_writers; /* one of its locks does; see blocks_non_writers() */
+	bool		is_missing_key; /* it will get a local prepared transaction once its tables' keys are built */
+	bool		blocks_non_writers; /* blocks_non_writers() is true for one of its locks */
 } Kept;
 
-/* All of them, in TopMemoryContext, and their group. */
+/* All Kept transactions, in TopMemoryContext, and the group that they belong to. */
 static List *kept = NIL;
 static RaftGroup *kept_for;
 
@@ -106,7 +108,7 @@ is_missing_key(const RaftInDoubt *row)
 }
 
 /*
- * Returns true for a lock that the write fence cannot replace, since it blocks not only the writers of
+ * Returns true for a lock that the write fence cannot replace, since it blocks more than the writers of
  * this database.  Locks on roles belong to no database.
  */
 static bool
@@ -119,8 +121,8 @@ blocks_non_writers(const RaftHeldLock *lock)
 
 /*
  * Returns true if the group needs a Raft snapshot of this node before it can commit, and has stored
- * transactions.  Their decisions wait for the snapshot, so that must not wait for their locks.  Even a
- * weak one can block it, through DDL that is queued in between.
+ * transactions.  Their decisions wait for the Raft snapshot, so the snapshot must not wait for their locks.
+ * Even a weak lock can block the snapshot, through DDL that is queued in between.
  */
 static bool
 blocks_source(RaftGroup *group)
@@ -165,7 +167,7 @@ release_at_exit(int code, Datum arg)
 	raft_kept_locks_release();
 }
 
-/* Takes the locks and the fallback table locks of a transaction for this process. */
+/* Makes this process take a stored transaction's locks and fallback table locks, as session locks. */
 static void
 keep_locks(RaftGroup *group, const char *gid, bool is_missing_key)
 {
@@ -200,9 +202,10 @@ keep_locks(RaftGroup *group, const char *gid, bool is_missing_key)
 }
 
 /*
- * Releases the kept locks of the transactions that have been decided.  If one can have a local prepared transaction now,
- * releases all, so that before_lifting_fence() is called again.  But a waiting session would get a
- * lock in between, so we do that only if the raised fence makes up for each.
+ * Releases the kept locks of the transactions that have been decided.  If one of the others can have a
+ * local prepared transaction now, we release all kept locks, so that before_lifting_fence() is called
+ * again.  But a waiting session could get one of these locks in between, so we do that only if the raised
+ * write fence makes up for each of them.
  */
 static void
 review_kept_locks(void)
@@ -277,9 +280,10 @@ release_all(RaftGroup *group)
 }
 
 /*
- * Rolls back the local prepared transactions that a batch outdates: all of them at the first entry of a term, and each
- * whose decision is the applier's to execute.  FinishPreparedTransaction() would confuse the
- * statistics of the batch's own transaction.
+ * Rolls back the local prepared transactions that are in the way of the applier's next batch: all of them
+ * at the first entry of a term, and otherwise each one whose decision the applier must execute.  We do so
+ * in a separate transaction, because FinishPreparedTransaction() would confuse the statistics of the
+ * batch's own.
  */
 static void
 before_batch(RaftGroup *group, const RaftBatch *batch)
@@ -310,7 +314,10 @@ before_batch(RaftGroup *group, const RaftBatch *batch)
 	MemoryContextSwitchTo(context);
 }
 
-/* Implements RaftTwoPhaseHooks.review_locks: releases the locks that are no longer right. */
+/*
+ * Implements RaftTwoPhaseHooks.review_locks: releases the locks of decided transactions, and those that
+ * would block a Raft snapshot.
+ */
 static void
 review_locks(RaftGroup *group)
 {
@@ -348,7 +355,11 @@ before_install(RaftGroup *group)
 	MemoryContextSwitchTo(context);
 }
 
-/* A local prepared transaction may be the blocker, so we agree only once. */
+/*
+ * Implements RaftTwoPhaseHooks.unblock_applier.  A local prepared transaction may be what blocks the
+ * applier, so we tell the applier to roll back all of them, and return true.  While that request is
+ * pending, we return false.
+ */
 static bool
 unblock_applier(RaftGroup *group)
 {
@@ -359,8 +370,9 @@ unblock_applier(RaftGroup *group)
 /* --- making local prepared transactions --- */
 
 /*
- * Returns true if another local prepared transaction has changed this row.  In a table without a key, two transactions
- * may each have changed one of several equal rows.  We do wait for a session, which cannot commit.
+ * Returns true if another local prepared transaction has changed this row.  In a table without a key, two
+ * transactions may each have changed one of several equal rows.  If a session has changed the row, we
+ * return false, and so wait for it: it cannot commit anyway.
  */
 static bool
 row_is_taken(HeapTupleHeader row)
@@ -375,8 +387,8 @@ row_is_taken(HeapTupleHeader row)
 }
 
 /*
- * Does in a transaction of its own what the applier must do before it writes the tables of a stored
- * transaction.  A local prepared transaction would keep the exclusive locks for that.
+ * Does what the applier must do before it writes the tables of a stored transaction.  We use a separate
+ * transaction, because a local prepared transaction would keep the exclusive locks that this work needs.
  */
 static void
 prepare_tables(const char *gid)
@@ -399,7 +411,10 @@ prepare_tables(const char *gid)
 	raft_session_commit();
 }
 
-/* Makes a local prepared transaction: takes the transaction's locks, applies it, adds fallback table locks, and prepares it. */
+/*
+ * Makes a local prepared transaction: takes the transaction's locks, applies it, adds fallback table locks,
+ * and prepares it.
+ */
 static void
 restore(const void *gid, const ErrorData *failure)
 {
@@ -428,15 +443,15 @@ restore(const void *gid, const ErrorData *failure)
 	raft_targets_close(&run.targets);
 	raft_held_locks_acquire(raft_fallback_locks_choose(row->flags, locks, tables, true), false);
 	raft_held_locks_release_catalogs();
-	raft_held_locks_acquire(locks, false);	/* the client may have had some of those */
+	raft_held_locks_acquire(locks, false);	/* again: the client may have locked some of those catalogs */
 	PopActiveSnapshot();
 	raft_injection_point("local_prepared_applied");
 	raft_prepare_as_user(OidIsValid(owner) ? owner : GetUserId(), gid);
 }
 
 /*
- * Calls restore() and returns true.  After an error, logs a warning and returns false.  If that was
- * the cancel that follows unblock_applier(), its own message would blame a user.
+ * Calls restore() and returns true.  After an error, logs a warning and returns false.  If the error was
+ * the cancel that follows unblock_applier(), we replace its message, which would blame a user.
  */
 static bool
 try_restore(RaftGroup *group, const char *gid)
@@ -460,7 +475,10 @@ try_restore(RaftGroup *group, const char *gid)
 	return false;
 }
 
-/* Returns those of the stored transactions that have no local prepared transaction, and must not get one yet. */
+/*
+ * Returns those of the stored transactions that have no local prepared transaction, and must not get one
+ * yet, because they have written a table with an unbuilt key.
+ */
 static List *
 find_keyless(const List *rows)
 {
@@ -478,9 +496,10 @@ find_keyless(const List *rows)
  * Gives each of these stored transactions its locks.  Kept locks come last, because
  * AtPrepare_Locks() refuses an object that the session has locked, too.
  *
- * If one local prepared transaction blocks the making of another, the launcher cancels us.  The second transaction then
- * does without one, and the first need not be rolled back.  But if the local prepared transaction also blocks the kept
- * locks, the applier fails.  Its next attempt makes no local prepared transactions, since it cannot block itself.
+ * If one local prepared transaction blocks the making of another, the launcher cancels us.  The second
+ * transaction then does without one, and the first need not be rolled back.  But if the local prepared
+ * transaction also blocks the kept locks, the applier fails.  Its next attempt makes no local prepared
+ * transactions, and only keeps locks, since a process cannot block itself.
  */
 static void
 restore_all(RaftGroup *group, const List *rows, const List *keyless)

@@ -31,7 +31,7 @@ typedef enum RecordKind
 	RECORD_OBJECT = 'o',
 	RECORD_ADVISORY = 'a',
 	RECORD_ROLE = 'u',			/* followed by the role's key, since its OID is local */
-	RECORD_TABLE = 't'			/* no lock, but a RaftWrittenTable */
+	RECORD_TABLE = 't'			/* not a lock, but a RaftWrittenTable */
 } RecordKind;
 
 /* --- lists of locks --- */
@@ -88,8 +88,9 @@ raft_held_locks_release_ordering(const List *locks)
 }
 
 /*
- * PostgreSQL's DDL unlocks most catalogs as soon as it has written them, but the applier does not.
- * VACUUM FULL would queue for them, and behind it every session that could decide the transaction.
+ * PostgreSQL's DDL unlocks most catalogs as soon as it has written them, but the applier does not.  VACUUM
+ * FULL would queue for these locks, and every session that could decide the transaction would queue behind
+ * the VACUUM FULL.
  */
 void
 raft_held_locks_release_catalogs(void)
@@ -107,8 +108,8 @@ raft_held_locks_release_catalogs(void)
 /* --- encoding --- */
 
 /*
- * Returns true if this advisory lock belongs to the transaction, and false if to the session.  If
- * both hold it, in whichever modes, raises the error that AtPrepare_Locks() would raise too late.
+ * Returns true if this advisory lock belongs to the transaction, and false if it belongs to the session.
+ * If both hold it, in whichever modes, raises the error that AtPrepare_Locks() would raise too late.
  */
 static bool
 belongs_to_transaction(const LOCKTAG *tag)

@@ -3,13 +3,13 @@
  * prepare.c
  *	  Makes PREPARE TRANSACTION wait until a majority has the transaction.
  *
- * At XACT_EVENT_PRE_PREPARE, the session makes the checks that PrepareTransaction() would make
- * afterwards, and proposes an entry as COMMIT does.  Each applier, ours included, stores that in
- * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a
- * local prepared transaction.
+ * At XACT_EVENT_PRE_PREPARE, the session makes the checks that PrepareTransaction() would make afterwards,
+ * and proposes an entry as COMMIT does.  Each applier, ours included, stores the transaction in
+ * raft.in_doubt.  The transaction deletes those rows, and PostgreSQL prepares it: it is now a local
+ * prepared transaction.
  *
- * If it aborts after it has proposed the entry, the write fence is raised, and the applier makes a
- * local prepared transaction in its place.
+ * If the transaction aborts after it has proposed the entry, the write fence is raised, and the applier
+ * makes a local prepared transaction in its place.
  *
  *-------------------------------------------------------------------------
  */
@@ -49,12 +49,15 @@
 static RaftGroup *preparing_in = NULL;
 
 /*
- * The locks that we need until others may finish the local prepared transaction, but that it must not inherit.  They are
- * session locks, which an abort releases by itself.
+ * The locks that we need until other processes may finish the local prepared transaction.  The prepared
+ * transaction must not inherit them, so they are session locks, which an abort releases by itself.
  */
 static List *session_locks;
 
-/* Gids belong to the server.  PostgreSQL takes no shared object lock on class pg_class. */
+/*
+ * A gid is unique in the whole server, so this is a shared object lock.  PostgreSQL takes no such lock on
+ * class pg_class.
+ */
 LOCKTAG
 raft_gid_lock_tag(const char *gid)
 {
@@ -84,9 +87,10 @@ lock_for_session(LOCKTAG tag, LOCKMODE mode)
 }
 
 /*
- * Releases the session locks after PREPARE TRANSACTION; a callback of TopTransactionContext.  No other
- * callback follows PostPrepare_Twophase(), before which LockGXact() says that the local prepared transaction "is busy".
- * With synchronous_commit = remote_apply, that can be long after XACT_EVENT_PREPARE.
+ * Releases the session locks after PREPARE TRANSACTION.  This is a reset callback of TopTransactionContext,
+ * because no other callback follows PostPrepare_Twophase(), before which LockGXact() says that the local
+ * prepared transaction "is busy".  With synchronous_commit = remote_apply, that can be long after
+ * XACT_EVENT_PREPARE.
  */
 static void
 release_session_locks(void *arg)
@@ -97,7 +101,10 @@ release_session_locks(void *arg)
 
 /* --- checks --- */
 
-/* Raises ERROR 0A000 if the transaction has done what it must not. */
+/*
+ * If "is_refused" is true, raises ERROR 0A000, which says that a transaction that has done "what" cannot be
+ * prepared.
+ */
 static void
 refuse_if(bool is_refused, const char *what)
 {
@@ -128,7 +135,10 @@ check_as_postgres(const char *gid)
 	AtPrepare_RelationMap();
 }
 
-/* Refuses what a new local prepared transaction would lack, or what has effects that no rollback undoes. */
+/*
+ * Raises an ERROR if the transaction has done something that a later leader's local prepared transaction
+ * could not repeat, or that no rollback undoes.
+ */
 static void
 check_restorable(void)
 {
@@ -144,9 +154,9 @@ check_restorable(void)
 }
 
 /*
- * Returns true if the server has room for all transactions that are prepared or have reserved it.
- * Raises ERROR 42710 if the gid is in use.  A session ends its reservation after PostgreSQL has
- * listed it, so we read the two in that order.
+ * Returns true if the server has room for all transactions that are prepared or have reserved room.  Raises
+ * ERROR 42710 if the gid is in use.  A session ends its reservation after PostgreSQL has listed its
+ * transaction, so we read the reservations first, and PostgreSQL's list second.
  */
 static bool
 has_room(const char *gid)
@@ -176,8 +186,9 @@ has_room(const char *gid)
 }
 
 /*
- * Makes sure that MarkAsPreparing() will find the gid unused, and room for it.  Sessions that find
- * none take turns to look again, or all could fail because of each other's reservations.
+ * Makes sure that MarkAsPreparing() will find the gid unused, and will have room for the transaction.
+ * Sessions that find no room look again one at a time.  Otherwise they could all fail because of each
+ * other's reservations.
  */
 static void
 reserve(const char *gid)
@@ -208,8 +219,8 @@ has_new_files(void)
 }
 
 /*
- * Encodes the entry, sends any chunks, and returns the locks that we then have.  Streamed rows are
- * discarded and sent again, since a parallel applier can only commit them.
+ * Encodes the entry of PREPARE TRANSACTION, sends any chunks, and returns the locks that we then have.
+ * Streamed rows are discarded and sent again, since a parallel applier can only commit them.
  */
 static List *
 encode(const char *gid)
@@ -234,9 +245,10 @@ encode(const char *gid)
 }
 
 /*
- * Turns the current transaction, which the applier has stored, into what a local prepared transaction must be.  In
- * place of the commit locks, another lock keeps a Raft snapshot away until it is prepared.  They
- * cannot become session locks themselves: PostPrepare_Locks() expects none on the fast path.
+ * Readies the current transaction, which the applier has now stored, to become a local prepared
+ * transaction: deletes its rows of raft.in_doubt, and releases the commit locks.  In their place, a session
+ * lock holds off a Raft snapshot until the transaction is prepared.  The commit locks cannot become session
+ * locks themselves, because PostPrepare_Locks() expects no session lock on the fast path.
  */
 static void
 become_local_prepared(const char *gid, const List *locks)

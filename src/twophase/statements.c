@@ -3,11 +3,11 @@
  * statements.c
  *	  Receives the statements of two-phase commit, and executes the two that decide a transaction.
  *
- * The utility handler only notes a statement.  It is executed when its transaction ends, which
+ * The utility handler only notes a statement.  We execute the statement when its transaction ends, which
  * follows at once, so that it passes through commit/commit.c like a COMMIT.
  *
- * COMMIT PREPARED is a pending commit with the xid of the local prepared transaction.  So one commit record makes the
- * changes visible, removes the rows of raft.in_doubt, and marks the entry as applied.  ROLLBACK
+ * COMMIT PREPARED is a pending commit with the xid of the local prepared transaction.  So one commit record
+ * makes the changes visible, removes the rows of raft.in_doubt, and marks the entry as applied.  ROLLBACK
  * PREPARED, and the commit of a transaction without a local prepared transaction, are left to the applier.
  *
  *-------------------------------------------------------------------------
@@ -41,7 +41,7 @@
  */
 static TransactionStmt *noted = NULL;
 
-/* True while an error leaves the transaction prepared, for all that we know. */
+/* True while we know that an error would leave the transaction prepared, so that the client can retry. */
 static bool is_retryable;
 
 static const char *
@@ -51,8 +51,8 @@ name_of(const TransactionStmt *statement)
 }
 
 /*
- * An error context callback that gives errors a SQLSTATE of class 08.  Only then does a transaction
- * manager try again: pgjdbc, for one, reports any other as XAER_RMERR, which means "rolled back".
+ * An error context callback that gives errors a SQLSTATE of class 08.  Only then does a transaction manager
+ * try again: pgjdbc, for example, reports any other as XAER_RMERR, which means "rolled back".
  */
 static void
 mark_retryable(void *arg)
@@ -69,8 +69,9 @@ mark_retryable(void *arg)
 /* --- deciding --- */
 
 /*
- * Returns a stored transaction as it was while the write fence stayed lifted, and sets *since for
- * RaftCommitter.  Returns NULL only after a majority has confirmed that this node still leads.
+ * Returns the stored transaction with this gid, as read while the write fence stayed lifted, and sets
+ * *since for RaftCommitter.  Returns NULL if there is none, but only after a majority has confirmed that
+ * this node still leads.
  */
 static const RaftInDoubt *
 find_on_leader(RaftGroup *group, const char *gid, uint64 *since)
@@ -90,8 +91,8 @@ find_on_leader(RaftGroup *group, const char *gid, uint64 *since)
 }
 
 /*
- * Returns what find_on_leader() would, if that needs no wait, and otherwise NULL.  It raises no
- * error on a follower, where the caller may still find a local transaction of this name.
+ * Like find_on_leader(), but returns NULL instead of waiting.  We raise no error on a follower, where the
+ * caller may still find a prepared transaction with this gid that is not replicated.
  */
 static const RaftInDoubt *
 find_at_once(RaftGroup *group, const char *gid, uint64 *since)
@@ -101,7 +102,7 @@ find_at_once(RaftGroup *group, const char *gid, uint64 *since)
 	return raft_order_fence(group) == RAFT_FENCE_RAISED ? NULL : raft_in_doubt_find(gid);
 }
 
-/* Raises the errors of LockGXact(), which are final. */
+/* Makes the checks of LockGXact().  Their errors are final, so we do not mark them as retryable. */
 static void
 check_may_decide(const char *gid, const RaftInDoubt *row)
 {
@@ -123,7 +124,7 @@ check_may_decide(const char *gid, const RaftInDoubt *row)
 	is_retryable = true;
 }
 
-/* Locks the tables that after_ddl() opens, while other commits do not wait for this one yet. */
+/* Locks the tables that after_ddl() will open.  We do that early, before other commits wait for this one. */
 static void
 lock_for_after_ddl(const RaftInDoubt *row)
 {
@@ -134,8 +135,8 @@ lock_for_after_ddl(const RaftInDoubt *row)
 }
 
 /*
- * Does what follows a commit with DDL or new files, and what the local prepared transaction could not do in advance.
- * It would have kept the only row of raft.defined locked.
+ * Does the work that follows a commit with DDL or new files.  The local prepared transaction could not do
+ * this in advance, because it would have kept the only row of raft.defined locked.
  */
 static void
 after_ddl(RaftGroup *group, const RaftInDoubt *row, RaftIndex index)
@@ -197,7 +198,10 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 		after_ddl(group, row, index);
 }
 
-/* Returns true if this gid is that of a transaction which only this node has prepared. */
+/*
+ * Returns true if this gid belongs to a prepared transaction that is not replicated, and exists only on
+ * this node.
+ */
 static bool
 is_local(const char *gid)
 {
@@ -208,8 +212,8 @@ is_local(const char *gid)
 }
 
 /*
- * Executes COMMIT PREPARED or ROLLBACK PREPARED.  The lock on the gid, and after an abort the write
- * fence, keep a second decision out of the log.
+ * Executes COMMIT PREPARED or ROLLBACK PREPARED.  The lock on the gid, and after an abort the write fence,
+ * ensure that the log never gets a second decision for the transaction.
  */
 static void
 decide(const char *gid, bool commits)
@@ -255,7 +259,7 @@ decide(const char *gid, bool commits)
 	if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 		raft_group_want_maintenance(group); /* an alignment may have been put off for it */
 	raft_drain_note_decided(group, gid);
-	error_context_stack->previous = retryable.previous; /* that of commit.c stays on top */
+	error_context_stack->previous = retryable.previous; /* commit.c's callback stays on top */
 }
 
 /* --- hooks --- */
@@ -273,9 +277,9 @@ raft_is_decision(const Node *statement)
 /*
  * Remembers the statement until the end of its transaction.
  *
- * PostgreSQL executes it without an MVCC snapshot, but we take some while other commits wait for
- * ours.  A transaction's first one must not make it SERIALIZABLE, which could then fail, or wait in
- * GetSafeSnapshot() for a prepared transaction.
+ * PostgreSQL executes such a statement without an MVCC snapshot, but we take some while other commits wait
+ * for ours.  So we switch to READ COMMITTED if there is no snapshot yet.  In a SERIALIZABLE transaction,
+ * the first snapshot could fail, or wait in GetSafeSnapshot() for a prepared transaction.
  */
 static void
 note(const TransactionStmt *statement)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * twophase.h
- *	  Prepared transactions that belong to the group: what hooks.c and init.c need.
+ *	  The entry points of replicated two-phase commit for hooks.c and init.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,12 +29,16 @@ extern bool raft_is_decision(const Node *statement);
 extern void raft_twophase_check_drop(Oid table);
 
 /*
- * The utility handler.  It notes the three statements of two-phase commit, and in a replicated
- * database keeps the last two from PostgreSQL.  Other statements may wait at a fallback table lock.
+ * The utility handler.  It notes the three statements of two-phase commit, and in a replicated database
+ * does not pass COMMIT PREPARED and ROLLBACK PREPARED on to PostgreSQL.  Other statements may wait at a
+ * fallback table lock.
  */
 extern void raft_twophase_utility(const RaftUtility *call);
 
-/* The transaction callback, which executes those three.  It precedes raft_commit_xact_event(). */
+/*
+ * The transaction callback, which executes the statement that raft_twophase_utility() has noted.  It must
+ * precede raft_commit_xact_event().
+ */
 extern void raft_twophase_xact_event(XactEvent event);
 
 /*

@@ -3,11 +3,11 @@
  * commands.c
  *	  Executes the commands of the replication protocol for failover slots.
  *
- * PostgreSQL has no hook for these commands.  So a consumer's connection is always relayed, even by
- * the leader to itself, and the relay turns them into SQL comments.  The WAL sender finds an empty
- * query, and when it is about to say so, we execute the command.  It is then in the same state as
- * for a command of its own: no transaction is open, unless the client has begun one, and no MVCC
- * snapshot was taken.
+ * PostgreSQL has no hook for these commands.  So a consumer's connection is always relayed, even by the
+ * leader to itself, and the relay turns these commands into SQL comments.  The WAL sender thus sees an
+ * empty query.  When it is about to send EmptyQueryResponse, we execute the command instead.  The WAL
+ * sender is then in the same state as for a command of its own: no transaction is open, unless the client
+ * has begun one, and no MVCC snapshot was taken.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,7 +37,7 @@
 #include "utils/ps_status.h"
 #include "utils/snapmgr.h"
 
-/* What the relay puts before a command.  Each further line begins with two hyphens. */
+/* The relay puts this prefix before a command to make it an SQL comment.  Each further line begins with "--". */
 #define COMMENT		"-- raft_pg: "
 
 /* The size of a protocol message's type and length. */
@@ -84,8 +84,9 @@ send_row(const Column *columns, int n)
 }
 
 /*
- * Executes IDENTIFY_SYSTEM.  As after the promotion of a standby, the system stays and the timeline
- * grows.  That warns a consumer which compares transaction ids: they are now another node's.
+ * Executes IDENTIFY_SYSTEM.  As after the promotion of a standby, a failover leaves the system identifier
+ * unchanged and increases the timeline, for which we report the Raft term.  The new timeline warns a
+ * consumer that compares transaction ids: they now come from another node.
  */
 static bool
 identify_system(Node *command)
@@ -108,8 +109,8 @@ identify_system(Node *command)
 }
 
 /*
- * Executes TIMELINE_HISTORY, for the timeline of identify_system().  The log does not keep where all
- * earlier terms began, so the history names only the one before.
+ * Executes TIMELINE_HISTORY, for the timeline of identify_system().  The Raft log does not record where all
+ * earlier terms began, so the history names only the previous term.
  */
 static bool
 timeline_history(Node *command)
@@ -132,7 +133,10 @@ timeline_history(Node *command)
 	return true;
 }
 
-/* Returns what the options of CREATE_REPLICATION_SLOT ask for, if the transaction allows that. */
+/*
+ * Returns what the options of CREATE_REPLICATION_SLOT ask us to do with the new slot's MVCC snapshot.
+ * Raises an ERROR if the current transaction does not allow that.
+ */
 static CRSSnapshotAction
 snapshot_action(const List *options)
 {
@@ -167,7 +171,10 @@ snapshot_action(const List *options)
 	return CRS_USE_SNAPSHOT;
 }
 
-/* Executes CREATE_REPLICATION_SLOT.  The WAL sender ends an export at the client's next command. */
+/*
+ * Executes CREATE_REPLICATION_SLOT.  If we export an MVCC snapshot, the WAL sender releases it at the
+ * client's next command, as usual.
+ */
 static bool
 create_slot(Node *node)
 {
@@ -202,7 +209,10 @@ create_slot(Node *node)
 	return true;
 }
 
-/* Executes ALTER_REPLICATION_SLOT, of PostgreSQL 17.  A failover slot ignores all that it can change. */
+/*
+ * Executes ALTER_REPLICATION_SLOT, which exists from PostgreSQL 17 on.  For a failover slot we do nothing,
+ * since it ignores all the options that this command can change.
+ */
 static bool
 alter_slot(Node *command)
 {
@@ -237,7 +247,7 @@ typedef struct Command
 {
 	const char *keyword;
 	Executor	execute;
-	bool		joins_drain;	/* a switchover lets it finish or holds it back, like a statement */
+	bool		joins_drain;	/* does a drain let the command finish or block it, as it does for a statement? */
 } Command;
 
 static const Command commands[] = {
@@ -249,7 +259,7 @@ static const Command commands[] = {
 	{"START_REPLICATION", start_replication, false}
 };
 
-/* Returns the command with which a query begins, or NULL.  repl_scanner.l knows only upper case. */
+/* Returns the command with which a query begins, or NULL.  Like repl_scanner.l, we accept only upper case. */
 static const Command *
 find_command(const char *query)
 {
@@ -264,7 +274,7 @@ find_command(const char *query)
 
 /* --- in the relay --- */
 
-/* Appends a Query message that has the query as a comment. */
+/* Appends a Query message in which the given query is commented out. */
 static void
 append_comment(StringInfo out, const char *query)
 {
@@ -303,7 +313,10 @@ raft_failover_slot_filter_commands(StringInfo in, StringInfo out)
 	memmove(in->data, message, in->len);
 }
 
-/* The relay has logged in as a WAL sender too, and InitProcess() has counted it as one. */
+/*
+ * Doubles max_wal_senders.  Each consumer needs two WAL senders, because its relay has also logged in as
+ * one, and InitProcess() counts that.
+ */
 void
 raft_failover_slot_add_senders(void)
 {
@@ -317,7 +330,10 @@ raft_failover_slot_add_senders(void)
 
 /* --- in the WAL sender --- */
 
-/* Executes the command in the text of a comment.  Returns false if there is none. */
+/*
+ * Executes the replication command that the relay has commented out.  Returns false if the text is not such
+ * a command.
+ */
 static bool
 execute_comment(const char *comment)
 {
@@ -339,7 +355,7 @@ execute_comment(const char *comment)
 	if (command->joins_drain)
 		raft_client_before_command();
 
-	/* In a failed transaction, PostgreSQL raises the error. */
+	/* In an aborted transaction, we let exec_replication_command() raise the error. */
 	if (IsAbortedTransactionBlockState() ||
 		!command->execute(raft_parse_replication_command(query->data)))
 		return exec_replication_command(query->data);
@@ -348,9 +364,9 @@ execute_comment(const char *comment)
 }
 
 /*
- * Warns if this query, which PostgreSQL has executed, has dropped a slot with the name of a failover slot.
- * The slot sync worker will create that again.  We cannot drop the failover slot, since the slot may have been another
- * one.
+ * Emits a WARNING if this query, which PostgreSQL has already executed, has dropped a local slot that has
+ * the name of a failover slot.  The slot sync worker will create the local slot again.  We cannot drop the
+ * failover slot here, since the dropped slot may have been an unrelated one of the same name.
  */
 static void
 warn_if_failover_slot_remains(const char *query)
@@ -373,8 +389,9 @@ warn_if_failover_slot_remains(const char *query)
 }
 
 /*
- * Sees the type of each message to the client, and returns true if that is not to be sent.  A WAL
- * sender describes a row while it has a logical slot only at the end of CreateReplicationSlot().
+ * Called with the type of each protocol message that is about to go to the client.  Returns true to
+ * suppress the message.  A WAL sender sends RowDescription ('T') while it holds a logical slot only at the
+ * end of CreateReplicationSlot(), so that tells us that PostgreSQL has created an ordinary slot.
  */
 static bool
 intercept_message(char type)

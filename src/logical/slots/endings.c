@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * endings.c
- *	  What becomes of a node's slots when the node or the extension goes.
+ *	  Cleans up a node's local slots when the node is removed or the extension is dropped.
  *
- * No slot sync worker would advance them any more, so they would keep WAL for ever.  If the group goes on
- * without this node, they are dropped.  If it ends here, they are invalidated instead: a consumer
- * that missed its slot might create it again, and PostgreSQL would skip all changes before its
- * position, which is no LSN.
+ * No slot sync worker would advance these slots any more, so they would retain WAL forever.  If the group
+ * goes on without this node, we drop them.  If the group ends here, we invalidate them instead.  A consumer
+ * that found its slot missing might create it again, and PostgreSQL would then mistake the consumer's
+ * position for an LSN, and skip all changes before it.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,8 +33,8 @@ raft_local_slots_lock(void)
 }
 
 /*
- * Drops or invalidates the slots.  Their consumers are terminated, as by
- * InvalidatePossiblyObsoleteSlot(): they may be waiting for our locks.
+ * Drops or invalidates this database's local slots for failover slots.  We terminate their consumers, as
+ * InvalidatePossiblyObsoleteSlot() does, because the consumers may be waiting for our locks.
  */
 static void
 end_slots(bool drops)
@@ -69,7 +69,10 @@ raft_failover_slot_object_dropped(Oid class_id, Oid object_id)
 		dropped_extension = object_id;
 }
 
-/* A change of a slot cannot be rolled back, so it waits for the commit. */
+/*
+ * Invalidates the local slots if this transaction has dropped the extension.  A change of a slot cannot be
+ * rolled back, so we put it off until the commit.
+ */
 void
 raft_failover_slot_xact_event(XactEvent event)
 {

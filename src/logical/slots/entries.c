@@ -3,8 +3,8 @@
  * entries.c
  *	  The table raft.failover_slots, and the log entries that change it.
  *
- * These are entries of their own, and no transactions, because a change of a slot cannot be rolled
- * back, and is allowed in a read-only transaction.
+ * These changes are log entries of their own, and not part of a transaction, because a change of a
+ * replication slot cannot be rolled back, and is allowed in a read-only transaction.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,10 +25,13 @@
 #include "utils/snapmgr.h"
 #include "utils/uuid.h"
 
-/* How long a WAL sender may neglect its consumer in order to get a position into the log. */
+/*
+ * How long a WAL sender may wait to get its consumer's position into the log.  It does not serve the
+ * consumer during that wait.
+ */
 #define PLACE_WAIT_MS	250
 
-/* How long the answer to a committed change waits for the applier. */
+/* Once a change is committed, we wait at most this long for the applier before we answer the client. */
 #define APPLY_WAIT_MS	1000
 
 /* The columns of raft.failover_slots. */
@@ -83,8 +86,9 @@ read_rows(Relation table)
 }
 
 /*
- * A failover slot of another group is lost: raft_recover() and raft_start() begin a new group, whose log may
- * have other entries at the consumer's position.
+ * Returns all rows of raft.failover_slots.  We report a failover slot as lost if it was created under
+ * another group id: raft_recover() and raft_start() begin a new group, whose log may have other entries at
+ * the consumer's position.
  */
 List *
 raft_failover_slots_read(void)
@@ -154,7 +158,10 @@ raft_failover_slot_propose(const RaftFailoverSlot *failover_slot, RaftFailoverSl
 	return result;
 }
 
-/* Finds the group first: if the node stops during the wait, raft_group_require() would hide the outcome. */
+/*
+ * We look up the group before we propose: if the node stopped during the wait, the error of
+ * raft_group_require() would hide the proposal's outcome.
+ */
 RaftIndex
 raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position)
 {
@@ -166,11 +173,12 @@ raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlo
 }
 
 /*
- * A client takes an error to mean that nothing has happened.  A subscriber then rolls back the end
- * of a table's copy, and needs the dropped slot for ever: see process_syncing_tables_for_sync().
+ * A client takes an error to mean that nothing has happened, so we must not raise one after the entry is
+ * committed.  For example, a subscriber would roll back the end of a table's copy, and then need the
+ * dropped slot forever: see process_syncing_tables_for_sync().
  *
- * The wait for the applier only lets the client's next query see the change in the views.  All
- * operations on failover slots wait by themselves, in begin_operation().
+ * We wait for the applier only to let the client's next query see the change in the views.  All operations
+ * on failover slots do their own waiting, in begin_operation().
  */
 void
 raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position)
@@ -188,7 +196,7 @@ raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFail
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline),
 									raft_wait_event("RaftProposalApplier"));
 	ConditionVariableCancelSleep();
-	QueryCancelPending = false; /* it comes too late, as in SyncRepWaitForLSN() */
+	QueryCancelPending = false; /* too late to cancel, as in SyncRepWaitForLSN() */
 	RESUME_INTERRUPTS();
 }
 
@@ -210,12 +218,13 @@ decode_change(const RaftEntry *entry)
 }
 
 /*
- * Updates the values of any row of raft.failover_slots for the entry at "index".  Returns false if the row
- * is to be deleted.
+ * Updates the values of one row of raft.failover_slots for the entry at "index".  We are called for every
+ * row, not only for the one that the entry names.  Returns false if the row is to be deleted.
  *
- * No consumer needs this entry itself, so all failover slots that have reached it pass it.  Otherwise each
- * confirmation would call for another.  Their confirmed positions stay, because some consumers take
- * a slot that is ahead of their own position for a loss of data.
+ * No consumer needs this entry itself, so every failover slot that has reached the previous entry advances
+ * past this one too.  Otherwise each confirmation would require another confirmation.  We do not raise
+ * their confirmed positions, because some consumers assume that they have lost data if the slot is ahead of
+ * their own position.
  */
 static bool
 change_row(Datum *values, const Change *change, RaftIndex index)
@@ -246,7 +255,10 @@ change_row(Datum *values, const Change *change, RaftIndex index)
 	return !(is_meant && change->action == RAFT_FAILOVER_SLOT_DROP);
 }
 
-/* Applies a RAFT_ENTRY_FAILOVER_SLOT.  One that comes too late for its failover slot has no effect on it. */
+/*
+ * Applies a RAFT_ENTRY_FAILOVER_SLOT.  If its failover slot was dropped or replaced in the meantime, the
+ * entry has no effect on that slot.
+ */
 static void
 execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -282,9 +294,9 @@ execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 /*
- * Tells the slot sync worker that a failover slot has come or gone.  A slot decodes only what commits after its
- * creation, so the applier waits for that of a new failover slot, unless a session of this leader has made
- * it.
+ * Tells the slot sync worker that a failover slot has come or gone.  A local slot decodes only what commits
+ * after its creation.  So for a new failover slot, the applier waits until the local slot exists, unless a
+ * session of this leader has already created it.
  */
 static void
 after_change(RaftGroup *group, RaftIndex index, const RaftBatchEntry *item)

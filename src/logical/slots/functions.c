@@ -3,8 +3,9 @@
  * functions.c
  *	  Replacements of pg_create_logical_replication_slot() and the other SQL functions for slots.
  *
- * The planner calls these for every role (builtins/builtin_functions.c).  They work on failover slots for a
- * role that sees positions, and otherwise call the original.
+ * The planner substitutes these functions for every role (builtins/builtin_functions.c).  For a replication
+ * role, which sees positions in place of LSNs, they work on failover slots.  Otherwise they call the
+ * original function.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,7 +29,8 @@ RAFT_SQL_FUNCTION(raft_sql_get_changes);
 RAFT_SQL_FUNCTION(raft_sql_peek_changes);
 
 /*
- * Releases the acquired slot, and returns the row of its name, the first argument, and a position.
+ * Releases the acquired slot, and returns the function's result: a row with the slot's name (the first
+ * argument) and the given position.
  */
 static Datum
 release_slot(FunctionCallInfo fcinfo, XLogRecPtr position)
@@ -63,7 +65,10 @@ raft_sql_create_slot(PG_FUNCTION_ARGS)
 	return release_slot(fcinfo, position);
 }
 
-/* Replaces pg_drop_replication_slot().  An operator need not be listed in order to drop a failover slot. */
+/*
+ * Replaces pg_drop_replication_slot().  An administrator can drop a failover slot without being in
+ * raft_pg.replication_roles.
+ */
 Datum
 raft_sql_drop_slot(PG_FUNCTION_ARGS)
 {
@@ -116,7 +121,7 @@ typedef struct RowReader
 {
 	RaftSlotReader reader;
 	ReturnSetInfo *result;
-	int64		rows_left;		/* begin no further transaction once this is used up */
+	int64		rows_left;		/* we begin no further transaction once this drops to zero */
 } RowReader;
 
 static void
@@ -176,8 +181,9 @@ parse_options(ArrayType *array)
 }
 
 /*
- * Advances the failover slot over what was read.  If the outcome of that is unknown, the client must get the
- * rows all the same: they may then come again, but an error could lose them.
+ * Advances the failover slot past the changes that we have read.  If the outcome of our proposal is
+ * unknown, the client must get the rows all the same.  It may then get them again, but an error could lose
+ * them.
  */
 static void
 consume(const RaftSlotReader *reader)
@@ -200,7 +206,7 @@ read_changes(FunctionCallInfo fcinfo, bool consumes)
 	RowReader	rows = {.reader.write = write_row,.result = (ReturnSetInfo *) fcinfo->resultinfo};
 
 	if (!raft_sees_positions() || PG_ARGISNULL(0) || PG_ARGISNULL(3))
-		return original(fcinfo);	/* which refuses these nulls */
+		return original(fcinfo);	/* the original rejects these nulls */
 	CheckSlotPermissions();
 	InitMaterializedSRF(fcinfo, 0);
 	rows.rows_left = PG_ARGISNULL(2) || PG_GETARG_INT32(2) == 0 ? PG_INT64_MAX : PG_GETARG_INT32(2);

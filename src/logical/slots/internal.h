@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * internal.h
- *	  What the files on failover slots, the logical slots that belong to the group, have in common.
+ *	  Declarations shared by the files that implement failover slots.
  *
- * A consumer sees positions in place of LSNs.  If entry i follows p entries of padding, then
+ * A failover slot is a logical replication slot that belongs to the group.  Its consumer sees positions,
+ * which are computed from log indexes, in place of LSNs.  If entry i follows p entries of padding (empty
+ * entries that provide positions for a large transaction), then
  *
- * 		end of entry i - p - 1  <  events of entry i  <  commit of entry i  <  end of entry i
+ *		end of entry i - p - 1  <  events of entry i  <  commit of entry i  <  end of entry i
  *
  * All nodes give the same positions, except to the events of a transaction that they may decode differently.
  *
@@ -29,12 +31,12 @@ typedef struct RaftFailoverSlot
 {
 	NameData	name;
 	NameData	plugin;
-	RaftIndex	created;		/* its first entry; tells apart failover slots that had the same
+	RaftIndex	created;		/* log index of its creation; distinguishes failover slots that had the same
 								 * name */
-	XLogRecPtr	confirmed;		/* the consumer's position */
-	RaftIndex	reached;		/* the consumer needs no entry up to this one */
-	bool		is_temporary;	/* it ends with its session; true for all during their creation */
-	bool		is_lost;		/* it can only be dropped */
+	XLogRecPtr	confirmed;		/* the position that the consumer has confirmed */
+	RaftIndex	reached;		/* the consumer no longer needs the entries up to this log index */
+	bool		is_temporary;	/* ends with its session?  Also true while a permanent one is being created */
+	bool		is_lost;		/* invalidated, so that it can only be dropped? */
 } RaftFailoverSlot;
 
 /* What an entry does to a failover slot.  These values are stored in the log. */
@@ -43,7 +45,7 @@ typedef enum RaftFailoverSlotAction
 	RAFT_FAILOVER_SLOT_CREATE = 'c',	/* creates it as temporary, unless a permanent one has the
 										 * name */
 	RAFT_FAILOVER_SLOT_ADVANCE = 'a',	/* raises its position */
-	RAFT_FAILOVER_SLOT_CONSUME = 'e',	/* the same, and further over the entries of failover slots
+	RAFT_FAILOVER_SLOT_CONSUME = 'e',	/* like ADVANCE, but also passes any RAFT_ENTRY_FAILOVER_SLOT entries
 										 * that follow */
 	RAFT_FAILOVER_SLOT_PERSIST = 'p',	/* raises its position, and makes it permanent */
 	RAFT_FAILOVER_SLOT_LOSE = 'l',
@@ -52,8 +54,9 @@ typedef enum RaftFailoverSlotAction
 } RaftFailoverSlotAction;
 
 /*
- * These return all failover slots of the database as a list of RaftFailoverSlot, and the one with this name or NULL.
- * They see the latest commit, and do not take the transaction's MVCC snapshot.
+ * raft_failover_slots_read() returns all failover slots of the database, as a list of RaftFailoverSlot.
+ * raft_failover_slot_find() returns the one with this name, or NULL.  Both see the latest commit, and do
+ * not take the transaction's MVCC snapshot.
  */
 extern List *raft_failover_slots_read(void);
 extern RaftFailoverSlot *raft_failover_slot_find(const char *name);
@@ -65,12 +68,16 @@ extern RaftFailoverSlot *raft_failover_slot_find(const char *name);
 extern RaftProposalResult raft_failover_slot_propose(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action,
 													 XLogRecPtr position, RaftWaitMode mode);
 
-/* Has that change applied, and returns the index of its entry.  Otherwise raises an ERROR. */
+/*
+ * Proposes the change, waits until it is applied, and returns the log index of its entry.  Raises an ERROR
+ * on failure.
+ */
 extern RaftIndex raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position);
 
 /*
- * Makes the last change of a client's operation.  Once that is committed, the client gets no error,
- * even if the leader changes or the applier is held up.  So raft.failover_slots may lack it for a while.
+ * Makes the last change of a client's operation on a failover slot.  Once the change is committed, the
+ * client gets no error, even if the leader changes or the applier is held up.  So the change may not be in
+ * raft.failover_slots yet when we return.
  */
 extern void raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position);
 
@@ -84,7 +91,7 @@ typedef struct RaftMarker
 	Oid			database;
 	TransactionId xid;
 	RaftEventsKind events;
-	uint32		padding;		/* its events may use the positions of so many earlier entries */
+	uint32		padding;		/* number of earlier entries whose positions its events may use */
 } RaftMarker;
 
 /* The kinds of WAL records that a reader of a failover slot must tell apart. */
@@ -93,7 +100,7 @@ typedef enum RaftRecordKind
 	RAFT_WAL_OTHER,
 	RAFT_WAL_RUNNING_XACTS,		/* decoding may be able to restart here */
 	RAFT_WAL_LOCAL_COMMIT,		/* a commit without a marker in this database */
-	RAFT_WAL_ENTRY_COMMIT		/* the commit of the last marker */
+	RAFT_WAL_ENTRY_COMMIT		/* the commit that the last marker has announced */
 } RaftRecordKind;
 
 /* Reads the next record, and returns its kind.  If it is a marker, stores it in *marker. */
@@ -101,7 +108,7 @@ extern RaftRecordKind raft_marker_read(XLogReaderState *wal, RaftMarker *marker)
 
 /*
  * raft_marker_write_message() writes the data of a RAFT_ENTRY_MESSAGE to the WAL, before its marker.
- * raft_marker_message() returns those that raft_marker_read() has passed last.
+ * raft_marker_message() returns the data of the last such record that raft_marker_read() has read.
  */
 extern void raft_marker_write_message(const uint8 *data, Size size);
 extern const StringInfoData *raft_marker_message(void);
@@ -111,16 +118,16 @@ extern XLogRecPtr raft_wal_end(void);
 
 /* --- reader.c --- */
 
-/* Decodes the acquired slot of a failover slot. */
+/* The state of decoding a failover slot.  The process must have acquired the local slot. */
 typedef struct RaftSlotReader
 {
 	/* The caller sets these fields. */
 	RaftFailoverSlot failover_slot;
-	RaftIndex	done;			/* the consumer has the entries up to here; the reader raises it */
-	RaftIndex	until;			/* the last entry that it wants */
+	RaftIndex	done;			/* the consumer has the entries up to this log index; advanced by the reader */
+	RaftIndex	until;			/* the last entry that the consumer wants */
 	List	   *options;		/* DefElems for the plugin */
 
-	/* takes a message of the plugin; NULL = only advance the slot */
+	/* receives each message of the plugin; NULL if we only advance the slot */
 	void		(*write) (struct RaftSlotReader *reader, StringInfo data, TransactionId xid,
 						  bool is_last);
 	void		(*on_event) (void); /* called often during a replay, even without output; or NULL */
@@ -128,15 +135,16 @@ typedef struct RaftSlotReader
 	/* The reader sets the others. */
 	LogicalDecodingContext *context;
 	XLogRecPtr	end;			/* how far the WAL is to be read */
-	RaftIndex	visible;		/* this node has committed the entries up to here before "end" */
-	XLogRecPtr	position;		/* of the message that is being written */
-	RaftMarker	marker;			/* the last one that was read */
+	RaftIndex	visible;		/* this node's commits of the entries up to here all precede "end" */
+	XLogRecPtr	position;		/* position of the message that is being written */
+	RaftMarker	marker;			/* the last marker that was read */
 	bool		skips;			/* the current record is a commit that the consumer must not see */
-	bool		is_divergent;	/* it commits what other nodes may decode differently */
-	HTAB	   *divergences;	/* the running transactions for which that holds so far */
-	uint32		n_padding;		/* so many entries up to "done" are padding */
+	bool		is_divergent;	/* the current record commits a transaction that other nodes may decode
+								 * differently */
+	HTAB	   *divergences;	/* the running transactions that are divergent so far, by xid */
+	uint32		n_padding;		/* number of consecutive padding entries that end at "done" */
 	RaftIndex	passed;			/* the highest entry whose commit was decoded */
-	List	   *points;			/* to which the slot can advance later, oldest first */
+	List	   *points;			/* Points to which the slot can advance later, oldest first */
 } RaftSlotReader;
 
 /* Updates "is_divergent" and "divergences" for the record that the reader has just read (markers.c). */
@@ -151,18 +159,25 @@ typedef enum RaftReadResult
 } RaftReadResult;
 
 /*
- * Sets up the reader for all that this node has applied, calls body(reader), and cleans up.  Needs
- * a transaction.  "body" may end that if the current memory context outlives it.
+ * Sets up the reader to decode all that this node has applied, calls body(reader), and cleans up.  Must be
+ * called in a transaction.  "body" may end the transaction, provided that the current memory context
+ * outlives it.
  */
 extern void raft_reader_run(RaftSlotReader *reader, void (*body) (RaftSlotReader *reader));
 
-/* Moves reader->end to the end of the WAL.  Gives others delay_ms to flush it, and then does so. */
+/*
+ * Moves reader->end to the end of the WAL.  We give other processes delay_ms to flush that WAL, and then
+ * flush it ourselves.
+ */
 extern void raft_reader_extend(RaftSlotReader *reader, int delay_ms);
 
 /* Decodes the next WAL record. */
 extern RaftReadResult raft_reader_next(RaftSlotReader *reader);
 
-/* Advances the slot as far as reader->failover_slot.reached allows.  Only between two records. */
+/*
+ * Advances the local slot as far as reader->failover_slot.reached allows.  Must be called between two WAL
+ * records.
+ */
 extern void raft_reader_advance_slot(RaftSlotReader *reader);
 
 /* Raises ERROR 55000 for RAFT_READ_GAP. */
@@ -194,14 +209,14 @@ typedef struct RaftLocalSlot
 	bool		is_for_failover_slot;
 	bool		is_persistent;
 	bool		is_invalid;
-	pid_t		pid;			/* of the process that has acquired it, or 0 */
+	pid_t		pid;			/* the process that has acquired the slot, or 0 */
 	XLogRecPtr	confirmed;
 } RaftLocalSlot;
 
 /* Returns the slot with this name, in any database, or NULL. */
 extern RaftLocalSlot *raft_local_slot_find(const char *name);
 
-/* Returns the slots that this database has for failover slots, as a list of RaftLocalSlot. */
+/* Returns the local slots that this database has for failover slots, as a list of RaftLocalSlot. */
 extern List *raft_local_slots(void);
 
 /* Returns true if the slot, which may be NULL, is one of raft_local_slots(). */
@@ -211,23 +226,30 @@ extern bool raft_local_slot_is_ours(const RaftLocalSlot *slot);
 extern bool raft_local_slot_has_consumer(const RaftLocalSlot *slot);
 
 /*
- * Acquires one of raft_local_slots(), or returns false if none has this name.  If a consumer keeps
- * it, raises ERROR 55006, or with "waits" waits for that.
+ * Acquires one of raft_local_slots(), or returns false if none has this name.  If a consumer is using the
+ * slot, we raise ERROR 55006, or with "waits" wait until the consumer releases it.
  */
 extern bool raft_local_slot_acquire(const char *name, bool waits);
 
 /*
- * Makes the acquired, new slot one for a failover slot, waits for the running transactions, and returns a
- * context at its consistent point.  With "has_snapshot", that can provide an MVCC snapshot.
+ * Initializes the newly created and acquired slot as the local slot of a failover slot.  Waits for the
+ * running transactions, and returns a decoding context at the slot's consistent point.  With
+ * "has_snapshot", the context can provide an MVCC snapshot.
  */
 extern LogicalDecodingContext *raft_local_slot_initialize(bool has_snapshot);
 
-/* Lets idle_replication_slot_timeout count for one of raft_local_slots(), or resets and stops that count. */
+/*
+ * If "counts" is true, lets idle_replication_slot_timeout run for one of raft_local_slots().  Otherwise
+ * resets and stops the slot's idle time.
+ */
 extern void raft_local_slot_count_idle(const char *name, bool counts);
 
 /* --- slot_sync.c --- */
 
-/* For the applier: wakes the slot sync worker.  With "waits", gives it time to create the missing slots. */
+/*
+ * Wakes the slot sync worker; called by the applier.  With "waits", we give the worker time to create the
+ * missing local slots.
+ */
 extern void raft_slot_sync_request(RaftGroup *group, bool waits);
 
 /* --- status.c --- */
@@ -243,7 +265,10 @@ typedef enum RaftFailoverSlotProblem
 	RAFT_FAILOVER_SLOT_GAP
 } RaftFailoverSlotProblem;
 
-/* For the slot sync worker: publishes what find_problem() says about each RaftFailoverSlot of the list. */
+/*
+ * Stores in shared memory what find_problem() says about each RaftFailoverSlot of the list; called by the
+ * slot sync worker.
+ */
 extern void raft_unserved_publish(RaftGroup *group, const List *failover_slots,
 								  RaftFailoverSlotProblem (*find_problem) (const RaftFailoverSlot *failover_slot));
 
@@ -255,23 +280,27 @@ extern void raft_local_slots_lock(void);
 /* --- operations.c: these need a transaction, and raise ERROR 25006 on a follower --- */
 
 /*
- * Creates a failover slot, and sets *position to its first position.  Leaves its slot acquired, and returns
- * the result of raft_local_slot_initialize(), whose snapshot has exactly the entries up to there.
+ * Creates a failover slot, and sets *position to its first position.  Leaves its local slot acquired, and
+ * returns the result of raft_local_slot_initialize(), whose MVCC snapshot sees exactly the entries up to
+ * that position.
  */
 extern LogicalDecodingContext *raft_failover_slot_create(const char *name, const char *plugin,
 														 bool is_temporary, bool has_snapshot,
 														 XLogRecPtr *position);
 
 /*
- * Acquires the slot of a failover slot, and returns the failover slot.  Raises an ERROR if that does not exist
- * (42704), is in use (55006), or is lost or has no slot here (55000).
+ * Acquires the local slot of the named failover slot, and returns the failover slot.  Raises an ERROR if
+ * the failover slot does not exist (42704), is in use (55006), or is lost or has no local slot (55000).
  */
 extern RaftFailoverSlot *raft_failover_slot_acquire(const char *name);
 
 /* Drops the failover slot or other slot with this name.  "waits" is as for raft_local_slot_acquire(). */
 extern void raft_failover_slot_drop(const char *name, bool waits);
 
-/* Warns, in a replicated database, that this new logical slot stays on its node. */
+/*
+ * Emits a WARNING, if the database is replicated, that this new logical slot is not a failover slot and
+ * exists only on this node.
+ */
 extern void raft_failover_slot_warn_local(const char *name);
 
 /* --- stream.c --- */

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * local_slots.c
- *	  The replication slots by which this server keeps the WAL of failover slots.
+ *	  Local slots: the replication slots by which this server retains the WAL of failover slots.
  *
- * Each node has one for each failover slot, with the failover slot's name.  PostgreSQL thus enforces its limits,
- * reports statistics, and admits one consumer at a time.  The plugin of such a slot is always
- * "raft_pg".
+ * Each node has an ordinary logical slot for each failover slot, under the same name.  PostgreSQL thus
+ * enforces its limits, reports statistics, and admits one consumer at a time.  The plugin of such a slot is
+ * always "raft_pg".
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +16,7 @@
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
-/* How long we wait for a consumer's process that may be just storing its last position. */
+/* How long we wait for a consumer's process to exit.  It may just be storing its last position. */
 #define EXIT_WAIT_MS	1000
 
 /* Returns a palloc'd description of a slot.  The caller holds ReplicationSlotControlLock. */
@@ -129,7 +129,10 @@ raft_failover_slot_database_has_consumer(Oid database)
 	return found;
 }
 
-/* The slot sync worker acquires slots in order to advance them, and a consumer must not notice that. */
+/*
+ * The slot sync worker also acquires local slots, in order to advance them.  A consumer must not notice
+ * that, so we always wait for the worker instead of reporting that the slot is in use.
+ */
 bool
 raft_local_slot_acquire(const char *name, bool waits)
 {

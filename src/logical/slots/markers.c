@@ -3,15 +3,15 @@
  * markers.c
  *	  WAL records that tie a node's commits to the entries of the log.
  *
- * A marker is a logical message, so recovery and pg_waldump need nothing of ours.  It names no
- * database: logicalmsg_decode() therefore shows it to no plugin, and pg_logical_emit_message()
- * cannot forge one.
+ * A marker is a logical message, so recovery and pg_waldump do not need our library.  It names no database:
+ * logicalmsg_decode() therefore shows it to no plugin, and pg_logical_emit_message() cannot forge one.
  *
  * Entries commit one at a time, and with wal_level = logical in the order of the log.  So no other
  * marker of the database lies between a marker and its commit.
  *
- * A second, shorter kind of record says whether this node may decode a transaction differently from
- * other nodes.  It can come at any time before the commit, so a reader keeps a count for each xid.
+ * A second, shorter kind of record says whether a transaction is divergent, which means that this node may
+ * decode it differently from other nodes.  Such a record can come at any time before the commit, so a
+ * reader keeps a count for each xid.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,7 +30,10 @@
 
 #define PREFIX	RAFT_EXTENSION
 
-/* The contents of a record of raft_failover_slot_count_divergence(), and an entry of RaftSlotReader.divergences. */
+/*
+ * The contents of a record of raft_failover_slot_count_divergence(), and an entry of
+ * RaftSlotReader.divergences.
+ */
 typedef struct Divergence
 {
 	TransactionId xid;			/* the hash key */
@@ -40,11 +43,12 @@ typedef struct Divergence
 
 StaticAssertDecl(sizeof(Divergence) < sizeof(RaftMarker), "our records are told apart by their size");
 
-/* What followed the marker in the last record of raft_marker_write_message() that we have read. */
+/* The message data in the last record of raft_marker_write_message() that we have read. */
 static StringInfo last_message = NULL;
 
 /*
- * Writes a record of ours with the bytes of "head" and then those of "data", unless no slot would read it.
+ * Writes a logical message that consists of "head" followed by "data".  Does nothing if the database has no
+ * local slot that could read it.
  *
  * A slot that is created after our check does not need the record: we have an xid, so
  * DecodingContextFindStartpoint() waits for our commit.
@@ -100,7 +104,10 @@ raft_marker_message(void)
 	return last_message;
 }
 
-/* Sets *marker, or else last_message, if the logical message is a marker of this database. */
+/*
+ * If the logical message is a marker of this database, stores it in *marker.  If data follow the marker,
+ * stores those in last_message instead.
+ */
 static void
 note_message(const xl_logical_message *message, RaftMarker *marker)
 {
@@ -160,7 +167,10 @@ raft_failover_slot_count_divergence(TransactionId xid, int32 amount)
 	write_record(&(Divergence) {xid, MyDatabaseId, amount}, sizeof(Divergence), NULL, 0);
 }
 
-/* Returns what the current WAL record adds to the count of a transaction.  The database is 0 if nothing. */
+/*
+ * Returns what the current WAL record adds to the divergence count of a transaction.  If it adds nothing,
+ * the result's database is InvalidOid.
+ */
 static Divergence
 divergence_of(XLogReaderState *wal)
 {
@@ -178,7 +188,7 @@ divergence_of(XLogReaderState *wal)
 	return result;
 }
 
-/* Removes the counts of a transaction and its subtransactions, and returns true if it had any. */
+/* Removes the divergence counts of a transaction and its subtransactions, and returns true if it had any. */
 static bool
 remove_divergences(HTAB *counts, TransactionId xid, const TransactionId *children, int n_children)
 {
@@ -189,7 +199,10 @@ remove_divergences(HTAB *counts, TransactionId xid, const TransactionId *childre
 	return found;
 }
 
-/* If the current record of RM_XACT_ID ends a transaction, does the same for that one. */
+/*
+ * If the current RM_XACT_ID record ends a transaction, calls remove_divergences() for that transaction and
+ * returns the result.
+ */
 static bool
 end_divergences(HTAB *counts, XLogReaderState *wal)
 {
@@ -216,8 +229,8 @@ end_divergences(HTAB *counts, XLogReaderState *wal)
 }
 
 /*
- * A slot's restart_lsn precedes all records of the transactions that it has yet to deliver.  So their
- * counts are complete, and the same each time that they are decoded.
+ * A slot's restart_lsn precedes all records of the transactions that it has yet to deliver.  So the
+ * divergence count of such a transaction is complete, and is the same each time that we decode it.
  */
 void
 raft_marker_track_divergence(RaftSlotReader *reader)
@@ -245,8 +258,9 @@ raft_marker_track_divergence(RaftSlotReader *reader)
 }
 
 /*
- * GetXLogInsertRecPtr() says where the next record begins.  After a full page, that is behind the
- * header of the next one, and XLogFlush() could not get there.
+ * GetXLogInsertRecPtr() returns where the next record will begin.  If the last record has filled its page,
+ * that is after the next page's header, and XLogFlush() could not flush that far.  So we subtract the
+ * header.
  */
 XLogRecPtr
 raft_wal_end(void)

@@ -3,9 +3,10 @@
  * messages.c
  *	  Brings the messages of pg_logical_emit_message() to all nodes.
  *
- * A transactional message is a part of its write set (replication/writeset/events.c).  Any other
- * must outlast a rollback, and so is an entry of its own.  Its data are the prefix, a zero byte,
- * and the content.  Each node's applier copies them to the WAL, where only failover slots look for them.
+ * A transactional message is a part of its transaction's write set (replication/writeset/events.c).  A
+ * non-transactional message must survive a rollback, and so is a log entry of its own.  The entry's data
+ * are the prefix, a zero byte, and the content.  Each node's applier copies them to the WAL, where only
+ * failover slots look for them.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,8 +32,9 @@ warn_undelivered(const char *detail)
 }
 
 /*
- * Has the group commit a message that is not transactional, or warns that this is impossible.  A cancel
- * keeps its SQLSTATE: on one server, too, a canceled statement may have sent its message.
+ * Proposes a non-transactional message and waits until it is applied, or warns that this is impossible.  If
+ * the wait is canceled, we report an ordinary query cancel: on a plain server, too, a canceled statement
+ * may have sent its message.
  */
 static void
 propose_message(RaftGroup *group, const text *prefix, const bytea *content)
@@ -58,7 +60,10 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 	}
 }
 
-/* Replaces pg_logical_emit_message(), and calls the original.  A local write stays on this node. */
+/*
+ * Replaces pg_logical_emit_message(): calls the original, and then replicates the message, unless the
+ * session's writes are local.
+ */
 Datum
 raft_sql_emit_message(PG_FUNCTION_ARGS)
 {

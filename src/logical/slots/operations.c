@@ -3,8 +3,8 @@
  * operations.c
  *	  Creates, opens and drops failover slots, for the replication protocol and for SQL.
  *
- * Whoever changes a failover slot has acquired the leader's slot for it, so these operations exclude each
- * other as they do on one server.
+ * A process that changes a failover slot first acquires its local slot on the leader, so these operations
+ * exclude each other as they do on a plain server.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,9 +26,9 @@
  * Raises an ERROR unless this node leads, and waits until it has applied all that the group has
  * committed.
  *
- * So raft.failover_slots has what earlier leaders did, and the WAL has every entry up to an earlier result
- * of pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to it,
- * relies on this.
+ * After that, raft.failover_slots shows what earlier leaders did, and the WAL has every entry up to an
+ * earlier result of pg_current_wal_lsn().  A consumer that peeks up to that position, and then advances to
+ * it, relies on this.
  */
 static void
 begin_operation(void)
@@ -44,7 +44,10 @@ begin_operation(void)
 	(void) raft_read_barrier_with_locks(group, deadline, raft_check_not_blocking_applier);
 }
 
-/* Returns true if the failover slot, which may be NULL, exists and is not just left over from a session. */
+/*
+ * Returns true if the failover slot, which may be NULL, exists and is not a temporary one whose session has
+ * ended.
+ */
 static bool
 is_alive(const RaftFailoverSlot *failover_slot)
 {
@@ -66,9 +69,9 @@ report_duplicate(const char *name)
 }
 
 /*
- * Raises an ERROR if a failover slot has this name.  Otherwise drops what the slot sync worker has not yet dropped of
- * a former one: the worker that copies a table for a subscriber uses its name again right after a
- * failover.
+ * Raises an ERROR if a failover slot has this name.  Otherwise drops the local slot of a former failover
+ * slot of that name, if the slot sync worker has not done so yet.  A subscriber's table synchronization
+ * worker needs this: it reuses its slot name right after a failover.
  */
 static void
 claim_name(const char *name)
@@ -83,9 +86,9 @@ claim_name(const char *name)
 }
 
 /*
- * Returns the position of the new slot's consistent point.  That is the one before the first entry
- * that commits later, so we make sure that there is such an entry.  Its marker may precede that
- * point.
+ * Returns the position that corresponds to the new slot's consistent point.  This is the position just
+ * before the first entry that commits after that point, so we propose an entry to be sure that there is
+ * one.  We read from restart_lsn, because that entry's marker may precede the consistent point.
  */
 static XLogRecPtr
 find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
@@ -104,8 +107,9 @@ find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
 }
 
 /*
- * The failover slot enters the log first, so that every node keeps its WAL from there on.  It stays
- * temporary until we know its position: after an error or a crash, the leader's slot sync worker drops it.
+ * We put the failover slot into the log first, so that every node retains its WAL from there on.  The
+ * failover slot stays temporary until we know its position, so that after an error or a crash, the leader's
+ * slot sync worker drops it.
  */
 LogicalDecodingContext *
 raft_failover_slot_create(const char *name, const char *plugin, bool is_temporary, bool has_snapshot,
@@ -187,7 +191,7 @@ raft_failover_slot_acquire(const char *name)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("can no longer get changes from replication slot \"%s\"", name),
-				 errdetail("It has exceeded a limit such as \"max_slot_wal_keep_size\", or its Raft group has begun anew."),
+				 errdetail("It has exceeded a limit such as \"max_slot_wal_keep_size\", or its Raft group has begun again."),
 				 errhint("Drop the slot, create it again, and copy all rows.")));
 	if (!has_slot || raft_local_slot_find(name)->is_invalid)
 		raft_reader_report_gap(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached});
@@ -197,8 +201,8 @@ raft_failover_slot_acquire(const char *name)
 /* --- dropping --- */
 
 /*
- * If the node is stopped, only its own slot is dropped, which is the way to free WAL without a
- * majority.  A running slot sync worker would create that again.
+ * If the node is stopped, we drop only its local slot.  That is the way to free WAL without a majority.  On
+ * a running node it would be useless, since the slot sync worker would create the local slot again.
  */
 void
 raft_failover_slot_drop(const char *name, bool waits)

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * plugin.c
- *	  The output plugin "raft_pg", which calls the consumer's plugin with positions for LSNs.
+ *	  The output plugin "raft_pg", which calls the consumer's plugin with positions in place of LSNs.
  *
- * Plugins put the LSNs of a transaction and of its changes into their own formats.  So they get
- * copies of ReorderBufferTXN and ReorderBufferChange, and we need not know any format.
+ * Plugins put the LSNs of a transaction and of its changes into their own formats.  So we give them copies
+ * of ReorderBufferTXN and ReorderBufferChange that contain positions, and need not know any format.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +20,7 @@
 #include "utils/guc.h"
 #include "utils/varlena.h"
 
-/* Older minor releases of PostgreSQL lack this setting, and allow any plugin. */
+/* Older minor releases of PostgreSQL do not have this setting, and allow any plugin. */
 #define ALLOWED_PLUGINS		"output_plugin_libraries"
 
 StaticAssertDecl(RAFT_EVENTS_PER_ENTRY * RAFT_ID_MODULUS == RAFT_ENTRY_BYTES,
@@ -31,18 +31,19 @@ extern PGDLLEXPORT void _PG_output_plugin_init(OutputPluginCallbacks *callbacks)
 /* A process decodes one slot at a time. */
 static RaftSlotReader *reader;
 static RaftNodeId node_id;
-static OutputPluginCallbacks plugin;	/* the consumer's */
-static ReorderBufferTXN shown;	/* what that gets in place of the current transaction */
-static uint64 n_events;			/* of that transaction, so far */
-static uint32 node_bits;		/* the lowest bits of their positions; 0 unless it is divergent */
+static OutputPluginCallbacks plugin;	/* callbacks of the consumer's plugin */
+static ReorderBufferTXN shown;	/* the copy of the current transaction that we pass to that plugin */
+static uint64 n_events;			/* number of events of that transaction so far */
+static uint32 node_bits;		/* the lowest bits of its events' positions; 0 unless it is divergent */
 
 /* --- callbacks --- */
 
 /*
- * Returns the position of the next event, and makes it that of the output.
+ * Returns the position of the transaction's next event, and stores it in reader->position for the plugin's
+ * next output.
  *
  * The position follows from the event's number, so an event that comes again after a failover has the
- * position that it had before, and a sink can recognize it.
+ * position that it had before, and the consumer can recognize the duplicate.
  *
  * But Debezium resumes inside a transaction, after the event with the position that it has stored.  It
  * would miss an event if that position named a later one here.  So if we may decode the transaction
@@ -74,7 +75,10 @@ prepare_write(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid
 	resetStringInfo(context->out);
 }
 
-/* Passes on a message of the plugin.  pgoutput puts off BEGIN until a change: see show_begin(). */
+/*
+ * Passes a message of the plugin to reader->write.  pgoutput delays BEGIN until the first change, so we
+ * restore the position that show_begin() has chosen for that message.
+ */
 static void
 write_message(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId xid, bool is_last)
 {
@@ -99,7 +103,8 @@ update_progress(LogicalDecodingContext *context, XLogRecPtr lsn, TransactionId x
 }
 
 /*
- * Starts the consumer's plugin, and refuses a reader that would take positions for LSNs.
+ * Starts the consumer's plugin, and raises an ERROR if the slot is read by PostgreSQL's own code, which
+ * would mistake positions for LSNs.
  *
  * A plugin may reject the options for streaming and two-phase decoding unless the context has these
  * features.  We never use them, so the consumer gets each transaction at its commit.
@@ -127,10 +132,12 @@ shut_down(LogicalDecodingContext *context)
 }
 
 /*
- * Makes DecodeCommit() forget a transaction that is not for the consumer, without replaying it.
+ * The filter_by_origin_cb.  By returning true, we make DecodeCommit() forget a transaction that is not for
+ * the consumer, without replaying it.
  *
- * If an applier has committed without the leader's replication origin, we pass on one that stands for
- * any.  A subscriber with origin = none would otherwise get its own changes back after a failover.
+ * If the transaction had a replication origin on the leader, but our applier has committed it without one,
+ * we give the plugin DoNotReplicateId as its origin.  A subscriber with origin = none would otherwise get
+ * its own changes back after a failover.
  */
 static bool
 is_filtered(LogicalDecodingContext *context, uint16 origin)
@@ -144,10 +151,12 @@ is_filtered(LogicalDecodingContext *context, uint16 origin)
 }
 
 /*
- * Begins a transaction.  Like its commit, that has the same position on all nodes.  pgcopydb replaces
- * the messages that it gets again by their positions, and would keep a BEGIN whose commit is gone.
+ * Passes the BEGIN of a transaction to the plugin.  Like the commit, the BEGIN has the same position on all
+ * nodes, even in a divergent transaction.  pgcopydb replaces the messages that it gets again by their
+ * positions, and would otherwise keep a BEGIN whose commit is gone.
  *
  * A plugin that asks for the rows of rewrites also gets those of our own tables, which differ on each node.
+ * So for such a plugin, we treat every transaction as divergent.
  */
 static void
 show_begin(LogicalDecodingContext *context, ReorderBufferTXN *transaction)
@@ -185,8 +194,9 @@ show_truncate(LogicalDecodingContext *context, ReorderBufferTXN *transaction, in
 }
 
 /*
- * Passes on a message.  For one that is not transactional, we skip the original record, which only one node
- * has.  Its position is the end of its entry, as PostgreSQL's is the end of its record.
+ * Passes a logical message to the plugin.  For a non-transactional message, we skip the original WAL
+ * record, which only one node has, and show the copy from its log entry.  The position of that message is
+ * the end of its entry, just as PostgreSQL uses the end of its record.
  */
 static void
 show_message(LogicalDecodingContext *context, ReorderBufferTXN *transaction, XLogRecPtr lsn,
@@ -237,7 +247,10 @@ _PG_output_plugin_init(OutputPluginCallbacks *callbacks)
 
 /* --- loading --- */
 
-/* Sets "plugin".  PostgreSQL does not load that library, so its checks are up to us. */
+/*
+ * Loads the consumer's plugin into "plugin".  Since we load that library instead of PostgreSQL, we must
+ * also make PostgreSQL's checks.
+ */
 void
 raft_plugin_check(const char *name)
 {

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * reader.c
- *	  Decodes a failover slot from this node's WAL, and advances its slot.
+ *	  Decodes a failover slot from this node's WAL, and advances its local slot.
  *
- * We pass each record to LogicalDecodingProcessRecord(), as a WAL sender does, but look at it
- * first.  A commit is shown only if its marker continues the consumer's position.  So whatever is
+ * We pass each record to LogicalDecodingProcessRecord(), as a WAL sender does, but look at it first.  We
+ * show a commit only if its marker names the entry right after the consumer's position.  So whatever is
  * wrong with a node's slot or WAL causes an error, and never a gap.
  *
- * The slot follows the position in raft.failover_slots, and not what the consumer has told us: after a
- * failover, that is all that the group knows.
+ * The local slot follows the position in raft.failover_slots, and not what the consumer has told us: after
+ * a failover, that table is all that the group knows.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,7 +21,7 @@
 #include "util/assert.h"
 #include "utils/inval.h"
 
-/* An LSN before which no entry after "index" has committed. */
+/* A point to which the local slot can advance: no entry after "index" has committed before "lsn". */
 typedef struct Point
 {
 	RaftIndex	index;
@@ -31,7 +31,8 @@ typedef struct Point
 /* --- the slot --- */
 
 /*
- * Remembers the LSN up to which we have decoded, and advances the slot to the last possible point.
+ * Records a Point for the LSN up to which we have decoded.  Then advances the local slot to the latest
+ * Point that the group's position allows.
  */
 static void
 advance_slot(RaftSlotReader *reader, XLogRecPtr decoded)
@@ -65,8 +66,9 @@ raft_reader_advance_slot(RaftSlotReader *reader)
 /* --- reading --- */
 
 /*
- * Commits do not wait for their own records to be flushed.  On a busy node, the flush of the next
- * entry covers them, and one of ours would only delay that.
+ * Our commits do not flush their own commit records, so the WAL may need a flush before we can read it.  On
+ * a busy node, the flush of the next log entry covers those records, and a flush of ours would only delay
+ * it.  That is why we sleep first.
  */
 void
 raft_reader_extend(RaftSlotReader *reader, int delay_ms)
@@ -137,17 +139,17 @@ raft_reader_report_gap(const RaftSlotReader *reader)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this node lacks changes that replication slot \"%s\" needs",
+			 errmsg("this node does not have changes that replication slot \"%s\" needs",
 					NameStr(reader->failover_slot.name)),
 			 errdetail("It cannot decode the entry after position %X/%X.",
 					   LSN_FORMAT_ARGS(raft_position_of(reader->done))),
-			 errhint("Try again: the leader hands over to a node that can.  raft_check() lists those that cannot.")));
+			 errhint("Try again: the leader transfers the leadership to a node that can.  raft_check() lists those that cannot.")));
 }
 
 /*
- * Outside a transaction, StartupDecodingContext() would make VACUUM ignore this process's
- * snapshots, by which we read raft.failover_slots.  Decoding fills the caches from old catalogs, so these
- * are reset.
+ * We need a transaction because otherwise StartupDecodingContext() would make VACUUM ignore this process's
+ * MVCC snapshots, with which we read raft.failover_slots.  Decoding fills the system caches from historic
+ * catalogs, so we reset the caches before and after.
  */
 void
 raft_reader_run(RaftSlotReader *reader, void (*body) (RaftSlotReader *reader))

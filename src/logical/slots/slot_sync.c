@@ -1,14 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * slot_sync.c
- *	  The worker that makes a node's slots agree with raft.failover_slots.
+ *	  The slot sync worker, which makes a node's local slots agree with raft.failover_slots.
  *
- * It creates and drops them, and advances each as far as the group knows its consumer to be.  In
- * doing so it learns which failover slots this node could not serve.  These lower the server's priority, so
- * the leadership goes to another node.  On the leader, it also decides that a failover slot is lost or was
- * abandoned.
+ * The worker creates and drops local slots, and advances each one to the consumer's position as the group
+ * knows it.  In doing so it learns which failover slots this node could not serve as leader.  Such slots
+ * lower the server's priority, so that the leadership goes to another node.  On the leader, the worker also
+ * decides that a failover slot is lost or was abandoned.
  *
- * It starts with the database's first failover slot.  What it remembers only saves work.
+ * The worker starts when the database gets its first failover slot.  Its private state only saves work, so
+ * a restart loses nothing.
  *
  *-------------------------------------------------------------------------
  */
@@ -38,13 +39,16 @@
 #define MAX_PAUSE_MS		30000
 #define PAUSE_FACTOR		10
 
-/* The slot of a consumer that lacks nothing is advanced after this much other WAL. */
+/* If a consumer has all entries, we advance its slot again after this many bytes of other WAL. */
 #define IDLE_BYTES			(1024 * 1024)
 
-/* A new slot is a copy of another only if that is at most this far behind. */
+/* We create a slot by copying another one only if that one is at most this many bytes behind. */
 #define MAX_COPY_LAG		(256 * 1024 * 1024)
 
-/* How long the applier waits for a new slot: at all, and while that waits for a transaction. */
+/*
+ * How long the applier waits for a new local slot: in total, and once the slot sync worker is blocked by a
+ * transaction.
+ */
 #define CREATE_WAIT_MS		10000
 #define BLOCKED_WAIT_MS		1000
 
@@ -52,11 +56,11 @@
 typedef struct Kept
 {
 	NameData	name;			/* the key in "kept_slots" */
-	RaftIndex	reached;		/* for which it was last advanced; 0 = never */
+	RaftIndex	reached;		/* the log index for which we last advanced the slot; 0 = never */
 	XLogRecPtr	due;			/* advance it again when the WAL has reached this LSN */
-	bool		has_gap;		/* it cannot decode the entry after "reached" */
+	bool		has_gap;		/* the slot cannot decode the entry after "reached" */
 	bool		is_missing_plugin;	/* the consumer's plugin could not be loaded */
-	RaftTerm	valid_in;		/* the last term in which we led, and it was valid */
+	RaftTerm	valid_in;		/* the last term in which we led and saw the slot valid */
 } Kept;
 
 extern PGDLLEXPORT void raft_slot_sync_main(Datum arg);
@@ -67,8 +71,9 @@ static RaftGroup *group;
 /* --- for other processes --- */
 
 /*
- * The parallel applier's transaction would hold up the slot until we have applied its commit.  If
- * we give up, this node merely cannot serve the failover slot until its consumer has advanced.
+ * If the slot sync worker is blocked, we stop the parallel applier, whose transaction would hold up the new
+ * slot until we have applied its commit.  Giving up the wait is harmless: this node merely cannot serve the
+ * failover slot until its consumer has advanced.
  */
 void
 raft_slot_sync_request(RaftGroup *own, bool waits)
@@ -90,8 +95,8 @@ raft_slot_sync_request(RaftGroup *own, bool waits)
 }
 
 /*
- * A node lacks slots after its first Raft snapshot, a base backup or pg_upgrade.  If it gets them
- * before its next entry, it can serve the consumers that have all earlier ones.
+ * A node has no local slots after its first Raft snapshot, a base backup or pg_upgrade.  If it creates them
+ * before it applies its next entry, it can serve the consumers that already have all earlier entries.
  */
 void
 raft_check_slot_sync(RaftGroup *own)
@@ -109,7 +114,10 @@ raft_check_slot_sync(RaftGroup *own)
 		raft_slot_sync_request(own, n_slots < n_failover_slots && raft_keeps_events());
 }
 
-/* CreateDecodingContext() and the snapshot builder would log two messages for each advance. */
+/*
+ * We suppress the slot sync worker's LOG messages, because CreateDecodingContext() and the snapshot builder
+ * would log two for each advance.
+ */
 void
 raft_failover_slot_filter_log(ErrorData *edata)
 {
@@ -153,9 +161,10 @@ check_plugin(const NameData *name)
 }
 
 /*
- * Returns why this node could not serve a failover slot.  We read no further than the consumer's next entry,
- * but a later gap can only be that of a Raft snapshot.  A temporary failover slot may become permanent while
- * we wait in create_slot(), so its missing slot counts on a follower.
+ * Returns why this node could not serve a failover slot.  We decode no further than the consumer's next
+ * entry, but a later gap can only come from a Raft snapshot, so we check for that separately.  A temporary
+ * failover slot may become permanent while we wait in create_slot(), so a follower reports a missing local
+ * slot even for a temporary one.
  */
 static RaftFailoverSlotProblem
 find_problem(const RaftFailoverSlot *failover_slot)
@@ -203,7 +212,10 @@ leading_term(void)
 		raft_group_term(group) : 0;
 }
 
-/* Returns the most advanced slot that cannot have passed this failover slot's position, or NULL. */
+/*
+ * Returns a local slot that we can copy for this failover slot, or NULL.  We choose the most advanced one
+ * that cannot have passed the failover slot's position.
+ */
 static const RaftLocalSlot *
 find_source(const RaftFailoverSlot *failover_slot)
 {
@@ -222,12 +234,12 @@ find_source(const RaftFailoverSlot *failover_slot)
 }
 
 /*
- * Creates the slot for a failover slot, if possible as a copy, which need not wait for transactions.  A lost
- * failover slot gets one too, or its consumer would miss it in pg_replication_slots, and start anew
- * unnoticed.
+ * Creates the local slot for a failover slot.  If possible we copy another slot, since a copy need not wait
+ * for running transactions.  A lost failover slot gets an invalidated local slot.  Otherwise its consumer
+ * would not find it in pg_replication_slots, and would silently start over.
  *
- * Does nothing while the applier passes over the rows of a table (apply/discard.c), since a slot would
- * make it stop at the next of them.
+ * Does nothing while the applier skips the rows of a table (apply/discard.c), since a slot would make the
+ * applier stop at the next such row.
  */
 static void
 create_slot(const RaftFailoverSlot *failover_slot)
@@ -258,12 +270,12 @@ create_slot(const RaftFailoverSlot *failover_slot)
 }
 
 /*
- * Drops or invalidates an existing slot if its failover slot calls for that.  On the leader, a session may
- * be creating a failover slot of this name, so only what we read after acquiring the slot counts.
+ * Drops or invalidates an existing local slot if its failover slot calls for that.  On the leader, a
+ * session may be creating a failover slot of this name, so we check again after acquiring the slot.
  *
- * If PostgreSQL invalidates the slot of the leader, the failover slot is lost, as on one server.  A follower
- * may merely have had more WAL, so it gets a new slot, and serves again when the consumer is past
- * that.
+ * If PostgreSQL invalidates the leader's local slot, the failover slot is lost, as on a plain server.  A
+ * follower may merely have written more WAL.  So a follower gets a new local slot, and can serve the
+ * consumer again once the consumer has passed the new slot's start.
  */
 static void
 check_slot(const NameData *name)
@@ -292,7 +304,10 @@ check_slot(const NameData *name)
 		raft_replication_slot_drop();
 }
 
-/* Creates a failover slot's missing slot.  The leader instead drops a temporary failover slot that has no session. */
+/*
+ * Creates the local slot of a failover slot if it is missing.  On the leader, instead drops a temporary
+ * failover slot whose session has ended.
+ */
 static void
 check_failover_slot(const NameData *name)
 {
@@ -309,14 +324,14 @@ check_failover_slot(const NameData *name)
 
 /* --- advancing slots --- */
 
-/* Returns true if the applier has news, and may be waiting for us. */
+/* Returns true if the applier has made a new request, for which it may be waiting. */
 static bool
 has_request(void)
 {
 	return raft_group_slot_sync_wanted(group) != raft_group_slot_sync_served(group);
 }
 
-/* Reads up to the first entry that the consumer lacks, unless a request comes between. */
+/* Decodes up to the first entry that the consumer does not have.  Stops early if the applier makes a request. */
 static void
 read_confirmed(RaftSlotReader *reader)
 {
@@ -336,9 +351,9 @@ read_confirmed(RaftSlotReader *reader)
 }
 
 /*
- * Advances a failover slot's slot, unless a consumer is reading it, which then does that.  Decoding can
- * restart only at a record of LogStandbySnapshot(), and PostgreSQL writes one just every 15
- * seconds.
+ * Advances the local slot of a failover slot, unless a consumer is reading it, whose process then advances
+ * it.  We call LogStandbySnapshot() first, because decoding can restart only at such a record, and
+ * PostgreSQL writes one only every 15 seconds.
  */
 static void
 advance_slot(const NameData *name)
@@ -371,7 +386,7 @@ typedef struct Step
 	const NameData *name;
 } Step;
 
-/* Does a Step in a transaction of its own; a RaftMaintenanceStep. */
+/* Runs a Step in a transaction of its own.  This is a RaftMaintenanceStep callback. */
 static void
 run_step(const void *arg, const ErrorData *failure)
 {
@@ -382,7 +397,10 @@ run_step(const void *arg, const ErrorData *failure)
 	CommitTransactionCommand();
 }
 
-/* Calls function(name).  Its failure must not keep us from the other slots, and is only logged. */
+/*
+ * Calls function(name) in a transaction.  We only log an error, so that a problem with one slot does not
+ * stop our work on the others.
+ */
 static void
 attempt(void (*function) (const NameData *name), const NameData *name)
 {
@@ -392,7 +410,10 @@ attempt(void (*function) (const NameData *name), const NameData *name)
 	if (MyReplicationSlot != NULL)
 		ReplicationSlotRelease();
 
-	/* Only the leader can tell that a consumer is gone.  Each release starts the count anew. */
+	/*
+	 * Only the leader can tell that a consumer is gone, so the idle time runs only there.
+	 * ReplicationSlotRelease() starts it again, so we do this after each release.
+	 */
 	if (name != NULL)
 		raft_local_slot_count_idle(NameStr(*name), leading_term() != 0);
 
@@ -406,7 +427,10 @@ attempt(void (*function) (const NameData *name), const NameData *name)
 				 error->hint != NULL ? errhint("%s", error->hint) : 0));
 }
 
-/* Does all that is due.  Returns the number of milliseconds until the next call, or -1 for none. */
+/*
+ * Does one round of the slot sync worker's work.  Returns the number of milliseconds until the next round,
+ * or -1 if there are no slots.
+ */
 static long
 keep_slots(void)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slots.h
- *	  What hooks.c and init.c need of the slots that belong to the group.
+ *	  The entry points of failover slots for hooks.c and init.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,35 +21,41 @@ extern const RaftKind raft_message_kind;
 extern const RaftGroupPart raft_unserved_part;
 
 /*
- * Writes a marker, which says that the transaction "xid" commits the entries from "first" to
- * "last", unless the database has no slot of a failover slot.  The caller must be next in the commit order.
- * "padding" is the number of entries before "first" whose positions its events may use.
+ * Writes a marker, which says that the transaction "xid" commits the entries from "first" to "last".  Does
+ * nothing if the database has no local slot for a failover slot.  The caller must be next in the commit
+ * order.  "padding" is the number of entries before "first" whose positions the transaction's events may
+ * use.
  */
 extern void raft_failover_slot_mark(RaftIndex first, RaftIndex last, RaftEventsKind events,
 									TransactionId xid, uint32 padding);
 
 /*
  * Writes a WAL record that adds "amount" to the reasons for which this node may decode the (sub)transaction
- * "xid" differently from others, unless the database has no slot of a failover slot.  Each message and TRUNCATE record
- * counts as one reason by itself, and -1 cancels that.  See replication/writeset/divergence.c.
+ * "xid" differently from other nodes.  Does nothing if the database has no local slot for a failover slot.
+ * A reader also counts one reason for each logical message and TRUNCATE record; an amount of -1 cancels
+ * that.  See replication/writeset/divergence.c.
  */
 extern void raft_failover_slot_count_divergence(TransactionId xid, int32 amount);
 
 /*
- * Starts or wakes the slot sync worker if the database has failover slots or their slots, and gives it time to create
- * those that are missing.  For the applier, outside a transaction.
+ * Starts or wakes the slot sync worker if the database has failover slots or local slots for them, and
+ * gives it time to create the missing local slots.  Called by the applier, outside a transaction.
  */
 extern void raft_check_slot_sync(RaftGroup *group);
 
-/* Drops this node's slots for failover slots.  The current transaction must stop the node for good. */
+/* Drops this node's local slots for failover slots.  The current transaction must stop the node for good. */
 extern void raft_failover_slot_drop_local_slots(void);
 
-/* For OAT_DROP and the XactCallback: these invalidate the slots when the extension is dropped. */
+/*
+ * Called for OAT_DROP and from the XactCallback.  Together they invalidate the local slots when the
+ * extension is dropped.
+ */
 extern void raft_failover_slot_object_dropped(Oid class_id, Oid object_id);
 extern void raft_failover_slot_xact_event(XactEvent event);
 
 /*
- * Returns true if a process other than the slot sync worker goes on using any logical slot of the database.
+ * Returns true if a process other than the slot sync worker is using any logical slot of the database, and
+ * does not release it within a short wait.
  */
 extern bool raft_failover_slot_database_has_consumer(Oid database);
 
@@ -62,10 +68,13 @@ extern void raft_failover_slot_login(void);
  */
 extern void raft_failover_slot_filter_commands(StringInfo in, StringInfo out);
 
-/* For emit_log_hook: explains why a failover slot's slot cannot be read directly, and quiets the slot sync worker. */
+/*
+ * Called from emit_log_hook.  Adds a hint to the error that a user gets for reading a failover slot's local
+ * slot directly, and suppresses the slot sync worker's LOG messages.
+ */
 extern void raft_failover_slot_filter_log(ErrorData *edata);
 
-/* Adds a WAL sender's slot for the relay of each consumer.  Called from _PG_init(). */
+/* Raises max_wal_senders to make room for the relay of each consumer.  Called from _PG_init(). */
 extern void raft_failover_slot_add_senders(void);
 
 #endif							/* RAFT_LOGICAL_SLOTS_H */

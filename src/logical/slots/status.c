@@ -18,7 +18,7 @@ RAFT_SQL_FUNCTION(raft_sql_unserved_slots);
 
 /* --- the failover slots that this node could not serve --- */
 
-/* The slot sync worker names at most this many failover slots. */
+/* The slot sync worker reports at most this many failover slots that this node could not serve. */
 #define MAX_UNSERVED	64
 
 /* What raft_check() says about a node with each problem. */
@@ -27,10 +27,13 @@ static const char *const reasons[] = {
 	[RAFT_FAILOVER_SLOT_NO_SLOT] = "It has not created the slot: max_replication_slots is too low, or a transaction is still open.",
 	[RAFT_FAILOVER_SLOT_NAME_TAKEN] = "Its server has another slot of this name.",
 	[RAFT_FAILOVER_SLOT_NO_PLUGIN] = "The output plugin is not installed there, or not in output_plugin_libraries.",
-	[RAFT_FAILOVER_SLOT_GAP] = "It lacks changes that the consumer has not confirmed."
+	[RAFT_FAILOVER_SLOT_GAP] = "It does not have changes that the consumer has not confirmed."
 };
 
-/* A part of the group's shared memory.  Only the slot sync worker writes it. */
+/*
+ * The failover slots that this node could not serve.  This is a part of the group's shared memory, and only
+ * the slot sync worker writes it.
+ */
 struct RaftUnserved
 {
 	/*
@@ -91,7 +94,10 @@ published_reason(RaftGroup *group, const RaftFailoverSlot *failover_slot)
 	return NULL;
 }
 
-/* Implements raft.unserved_slots(), which returns these failover slots and the lost ones. */
+/*
+ * Implements raft.unserved_slots(), which returns the failover slots that this node could not serve, and
+ * the lost ones.
+ */
 Datum
 raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 {
@@ -102,7 +108,7 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 	foreach_ptr(RaftFailoverSlot, failover_slot, group != NULL ? raft_failover_slots_read() : NIL)
 	{
 		const char *reason = failover_slot->is_lost ?
-			"It has exceeded a limit such as max_slot_wal_keep_size, or the group has begun anew." :
+			"It has exceeded a limit such as max_slot_wal_keep_size, or the group has begun again." :
 			published_reason(group, failover_slot);
 		Datum		values[] = {NameGetDatum(&failover_slot->name), BoolGetDatum(failover_slot->is_lost), 0};
 		bool		nulls[lengthof(values)] = {false};
@@ -118,9 +124,9 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 /* --- pg_replication_slots --- */
 
 /*
- * Returns what a role that sees positions gets for an LSN of a slot.  "failover_slot" is NULL for other
- * slots.  Their LSNs are shifted, so that the difference to pg_current_wal_lsn() is their lag in
- * bytes.
+ * Returns the value that a replication role sees for an LSN column of pg_replication_slots.
+ * "failover_slot" is NULL for an ordinary slot.  We shift the LSNs of such a slot, so that their difference
+ * from pg_current_wal_lsn() is still the lag in bytes.
  *
  * Debezium insists that restart_lsn precedes its own position.  A connected consumer also confirms
  * the entries that store its confirmations, which only RaftFailoverSlot.reached reflects.
@@ -140,9 +146,8 @@ show_lsn(const RaftLocalSlot *slot, const RaftFailoverSlot *failover_slot, bool 
  * Implements raft.slot_column(slot_name, column_name, value), through which the planner passes some
  * columns of pg_replication_slots.  For all roles, it hides that the slot sync worker has acquired a slot.
  *
- * pg_upgrade is told that our slots are temporary, so that it leaves them behind.  From PostgreSQL
- * 17 on, it would otherwise insist that each has consumed all WAL, which is never so while the
- * group works.
+ * We tell pg_upgrade that our slots are temporary, so that it leaves them behind.  From PostgreSQL 17 on,
+ * it would otherwise insist that each has consumed all WAL, which is never true while the group is running.
  */
 Datum
 raft_sql_slot_column(PG_FUNCTION_ARGS)

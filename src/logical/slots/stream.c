@@ -3,9 +3,8 @@
  * stream.c
  *	  Streams a failover slot to its consumer, by the streaming replication protocol.
  *
- * WalSndLoop() would take the consumer's positions for LSNs, and has no hook.  So this is the loop
- * of a failover slot's WAL sender.  It obeys wal_sender_timeout, and shows its progress in
- * pg_stat_replication.
+ * WalSndLoop() would mistake the consumer's positions for LSNs, and has no hook.  So this is the loop of a
+ * failover slot's WAL sender.  It obeys wal_sender_timeout, and shows its progress in pg_stat_replication.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,27 +36,28 @@
 /* How long we wait for another process to flush a commit: see raft_reader_extend(). */
 #define FLUSH_DELAY_MS	2
 
-/* We attend to the socket after this much output, and after decoding for this long. */
+/* We service the socket after this many bytes of output, and after decoding for this long. */
 #define SEND_BYTES		(32 * 1024)
 #define ATTEND_MS		10
 
-/* A transaction's changes can be written to disk at this rate or more, even on a busy machine. */
+/* We assume that a transaction's changes can be spilled to disk at least this fast, even on a busy machine. */
 #define SPILL_KB_PER_MS	4
 
 static struct
 {
 	RaftSlotReader reader;
 	RaftGroup  *group;
-	RaftSenderProgress progress;	/* in positions */
-	XLogRecPtr	followed[RAFT_SENDER_STAGES];	/* a position that the consumer has yet to report */
-	TimestampTz sent_at[RAFT_SENDER_STAGES];	/* when that was sent */
+	RaftSenderProgress progress;	/* what pg_stat_replication shows, in positions */
+	XLogRecPtr	followed[RAFT_SENDER_STAGES];	/* for measuring the lag: a position that the consumer has yet
+												 * to report */
+	TimestampTz sent_at[RAFT_SENDER_STAGES];	/* when we sent that position */
 	StringInfoData message;
 	TimestampTz now;			/* when we last attended to the socket */
 	int			unsent;			/* bytes of output since then */
 	RaftTime	attend_at;		/* when to do that again */
 	XLogRecPtr	announced;		/* the position in the last keepalive */
 	RaftTime	silent_since;	/* when the consumer last sent something, or was asked to */
-	bool		awaits_reply;	/* it was asked, and has sent nothing since */
+	bool		awaits_reply;	/* we have asked for a reply, and got none yet */
 	bool		is_ended;		/* the consumer has sent CopyDone, or is gone */
 	bool		is_gone;
 	RaftTime	store_at;
@@ -98,9 +98,8 @@ send_keepalive(bool wants_reply)
 }
 
 /*
- * Records how far the consumer says it is in one stage.  A wrong position must not confirm future
- * entries.  The lag is the time that the consumer has taken for a position, of which we follow one
- * at a time.
+ * Records how far the consumer says it is in one stage.  A wrong position must not confirm future entries.
+ * To measure the lag, we follow one position at a time, and see how long the consumer takes to report it.
  */
 static void
 note_reached(int stage, XLogRecPtr position)
@@ -168,8 +167,9 @@ receive_messages(void)
 }
 
 /*
- * Asks a silent consumer for a reply after half of wal_sender_timeout, and gives it the other half
- * for that.  Some speak only when they are asked, so it must not count if we were late ourselves.
+ * Asks a silent consumer for a reply after half of wal_sender_timeout, and gives it the other half for
+ * that.  Some consumers reply only when asked, so we count the second half from our request, even if we
+ * sent that late.
  */
 static void
 check_timeout(void)
@@ -189,7 +189,8 @@ check_timeout(void)
 }
 
 /*
- * Sleeps until the latch is set, the consumer speaks or can take our output, or timeout_ms is over.
+ * Sleeps until our latch is set, the socket is readable, pending output can be written, or timeout_ms has
+ * passed.
  */
 static void
 await_socket(long timeout_ms)
@@ -239,9 +240,9 @@ exit_quietly(void)
 }
 
 /*
- * Keeps the connection alive during a transaction for which the plugin has no output.  If the
- * consumer is gone, the rest of a large transaction would only keep its next connection from the
- * slot.
+ * Keeps the connection alive during a transaction for which the plugin has no output.  If the consumer is
+ * gone, we exit at once: decoding the rest of a large transaction would only stop its next connection from
+ * acquiring the slot.
  */
 static void
 on_event(void)
@@ -282,9 +283,9 @@ send_data(RaftSlotReader *reader, StringInfo data, TransactionId xid, bool is_la
 /* --- the main loop --- */
 
 /*
- * Proposes the consumer's position if that is worth an entry, and advances the slot to what the
- * group has stored.  Only the last call waits for the majority.  If an entry is lost, the next one
- * makes up for it.
+ * Proposes the consumer's flushed position if that is worth a log entry, and advances the local slot to the
+ * position that the group has stored.  Only the last call of a stream waits for the majority.  If an entry
+ * is lost, the next one makes up for it.
  *
  * If the log ends with padding whose transaction was withdrawn, our entry also lets sent_position() pass it.
  */
@@ -323,7 +324,7 @@ still_leads(RaftTerm term)
 		raft_group_term(stream.group) == term;
 }
 
-/* Waits until there may be more to decode, once the consumer knows that it has everything. */
+/* Tells the consumer that it has everything, and waits until there may be more to decode. */
 static void
 await_entries(RaftSlotReader *reader)
 {
@@ -385,8 +386,8 @@ send_changes(RaftSlotReader *reader)
 
 /*
  * Lowers logical_decoding_work_mem to what we can write to disk well within wal_sender_timeout.
- * ReorderBufferSerializeTXN() writes that much without calling us, so the consumer hears nothing
- * meanwhile.  One server avoids this by streaming transactions in progress, which we do not.
+ * ReorderBufferSerializeTXN() writes that much without calling us, so the consumer hears nothing from us
+ * during that time.  A plain server avoids this by streaming transactions in progress, which we do not.
  */
 static void
 limit_spills(void)
@@ -397,7 +398,7 @@ limit_spills(void)
 		SetConfigOption("logical_decoding_work_mem", psprintf("%d", (int) limit_kb), PGC_USERSET, PGC_S_SESSION);
 }
 
-/* As on one server, a stream begins at the slot's position if the consumer names an earlier one. */
+/* As on a plain server, a stream begins at the slot's position if the consumer names an earlier position. */
 void
 raft_failover_slot_stream(const StartReplicationCmd *command)
 {

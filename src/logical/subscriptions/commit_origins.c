@@ -3,13 +3,13 @@
  * commit_origins.c
  *	  Lets the applier commit a transaction with the replication origin that it had on the leader.
  *
- * With track_commit_timestamp, PostgreSQL stores the origin and the time of each commit.  From
- * PostgreSQL 18 on, a subscription's worker looks up the origin of each row that it changes, and reports a
- * conflict if that is not its own.  A follower may run that worker one day, so it needs the same data.
+ * With track_commit_timestamp, PostgreSQL stores the origin and the time of each commit.  From PostgreSQL
+ * 18 on, a subscription's worker looks up the origin of each row that it changes, and reports a conflict if
+ * that origin is not its own.  A follower may run that worker one day, so it needs the same data.
  *
- * A RAFT_SEGMENT_ORIGIN has the commit's LSN and time on the publisher (8 bytes each), a Kind (1 byte),
- * and a name that ends with a zero byte.  As in raft.origins, that is the name of the subscription if
- * there is one, since OIDs and the numbers of origins can differ between servers.
+ * A RAFT_SEGMENT_ORIGIN has the commit's LSN and time on the publisher (8 bytes each), a Kind (1 byte), and
+ * a name that ends with a zero byte.  As in raft.origins, we use the name of the subscription if there is
+ * one, since OIDs and the numbers of origins can differ between servers.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,7 +32,7 @@ typedef enum Kind
 {
 	KIND_USER = 'u',			/* an origin that a user has created */
 	KIND_SUBSCRIPTION = 's',	/* the origin of the apply worker of this subscription */
-	KIND_NONE = 'n'				/* nothing: the origin of a table's first copy ends with that copy */
+	KIND_NONE = 'n'				/* no name: the origin of a table's initial copy ends with that copy */
 } Kind;
 
 /* The origin of the transaction that this applier is about to commit. */
@@ -77,8 +77,8 @@ set_up_origin(void *name)
 }
 
 /*
- * If this server does not have a user's origin yet, we bring all origins up to date.  That also drops those
- * that the leader has dropped, which would otherwise use up max_replication_slots.
+ * If this server does not have the user's origin yet, we bring all origins up to date.  That also drops the
+ * origins that the leader has dropped, which would otherwise use up max_replication_slots.
  */
 void
 raft_origin_begin_apply(const RaftSegment *segment)
@@ -102,7 +102,7 @@ raft_origin_begin_apply(const RaftSegment *segment)
 	applying.time = time != 0 ? time : GetCurrentTimestamp();
 	if ((applying.id = replorigin_by_name(name, true)) != 0)
 	{
-		/* An error must not stop the applier, unless it was told to stop. */
+		/* An error must not stop the applier, unless the error is a request to cancel. */
 		ErrorData  *error = raft_call_in_subtransaction(set_up_origin, name);
 
 		if (error != NULL && error->sqlerrcode == ERRCODE_QUERY_CANCELED)
@@ -114,9 +114,10 @@ raft_origin_begin_apply(const RaftSegment *segment)
 }
 
 /*
- * Only one session can have an origin at a time.  A worker whose commit has become an orphan may not have
- * given it up yet, and the server may have no room to track it.  Then we correct what
- * RecordTransactionCommit() has stored.  That is second best, since a crash can undo it.
+ * Only one session can use an origin at a time.  So raft_origin_begin_apply() can fail to set up the
+ * origin: a subscription's worker whose commit has become an orphan may still hold it, or the server may
+ * have no room to track it.  In that case we overwrite the commit timestamp data that
+ * RecordTransactionCommit() has stored.  This is second best, since a crash can undo it.
  */
 void
 raft_origin_end_apply(bool is_commit)

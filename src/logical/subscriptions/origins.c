@@ -3,11 +3,11 @@
  * origins.c
  *	  Keeps the progress of replication origins in the replicated table raft.origins.
  *
- * A subscription, or a program such as pgcopydb, applies each transaction once because the commit
- * record also advances its origin (RecordTransactionCommit()).  Only one server has that record,
- * and for an orphan none does.  So the transaction also writes its position to raft.origins, which
- * is in write sets and Raft snapshots.  The server's own origins are only a copy of that table,
- * which the leader brings up to date before they are used.
+ * A subscription, or a program such as pgcopydb, applies each transaction once because the commit record
+ * also advances its origin (RecordTransactionCommit()).  But only one server has that record, and for an
+ * orphan no server does.  So the transaction also writes its position to raft.origins, which is in write
+ * sets and Raft snapshots.  The server's own origins are only a copy of that table, which the leader brings
+ * up to date before they are used.
  *
  * PostgreSQL names a subscription's origins after its OID, which pg_upgrade changes on one node at
  * a time.  So their rows have the subscription's name instead.
@@ -63,10 +63,13 @@ enum
 	COLUMN_GROUP_ID
 };
 
-/* Where this process has last updated a row.  A subscription does so in each transaction. */
+/*
+ * The TID of the row that this process has updated last.  A subscription's worker updates the same row in
+ * each transaction, so we try that TID first.
+ */
 static ItemPointerData last_updated;
 
-/* Returns the contents of a tuple of raft.origins, which must outlive the result. */
+/* Returns the contents of a tuple of raft.origins.  The tuple must outlive the result. */
 static RaftOriginRow *
 deform(Relation relation, HeapTuple tuple)
 {
@@ -96,8 +99,9 @@ fetch_last_updated(Relation relation, const RaftOriginRow *key)
 }
 
 /*
- * Returns the rows that match the first n_keys columns of the primary key.  SnapshotSelf could miss
- * a row that is being updated, and the transaction's snapshot could be too old.
+ * Returns the rows that match the first n_keys columns of the primary key.  We use the latest MVCC
+ * snapshot: SnapshotSelf could miss a row that is being updated, and the transaction's snapshot could be
+ * too old.
  */
 static List *
 search(const RaftOriginRow *key, int n_keys)
@@ -239,11 +243,12 @@ raft_origin_restore(void *row)
 }
 
 /*
- * A failure must not keep the leader from taking writes.  It does no harm, because the next user of
- * the origin tries again, and raft_origins_before_commit() stops one whose origin is behind.
+ * A failure here must not stop the leader from accepting writes, so we only warn.  That does no harm,
+ * because the origin's next user tries again, and raft_origins_before_commit() stops a session whose origin
+ * is behind.
  *
- * Only an error tells us that an origin is in use.  So even a client's session needs a subtransaction
- * here, in the rare case that an origin differs.
+ * Only an error tells us that an origin is in use.  So even a client's session needs a subtransaction here,
+ * in the rare case that an origin differs from its row.
  */
 void
 raft_origins_restore(void)
@@ -308,9 +313,9 @@ raft_origin_names(void)
 }
 
 /*
- * Returns the row for this server's origin "name", as raft_origin_read() does.  Returns NULL if the
- * origin needs none: if its subscription is not one of this database, or its table is not catching
- * up.  Our lock keeps the subscription from being renamed before the caller has committed.
+ * Returns the row for this server's origin "name", as raft_origin_read() does.  Returns NULL if the origin
+ * needs no row: its subscription is not one of this database, or its table is not catching up.  Our lock
+ * prevents the subscription from being renamed before the caller has committed.
  */
 static RaftOriginRow *
 row_of(const char *name)
@@ -329,7 +334,10 @@ row_of(const char *name)
 	return raft_origin_read(NameStr(subscription->subname), true, table);
 }
 
-/* Nothing says to which database a user's origin belongs, until it is used again. */
+/*
+ * We adopt only the origins of subscriptions.  Nothing says to which database a user's origin belongs, so
+ * it gets its row when it is next used.
+ */
 void
 raft_origins_adopt(void)
 {

@@ -28,7 +28,7 @@ typedef struct RaftOriginRow
 	ItemPointerData tid;		/* invalid if the row is not stored */
 } RaftOriginRow;
 
-/* Returns true if this session's changes of origins and subscriptions are those of a group. */
+/* Returns true if this session's changes of origins and subscriptions are replicated to a group. */
 extern bool raft_origins_are_replicated(void);
 
 /* Returns the row with this key.  If there is none, returns a new one that is not stored yet. */
@@ -37,10 +37,13 @@ extern RaftOriginRow *raft_origin_read(const char *name, bool is_subscription, O
 /* Returns the rows (RaftOriginRow) of the subscription with this name, or with NULL all rows. */
 extern List *raft_origins_read(const char *subscription);
 
-/* Returns true if a row is from before raft_recover(), which gives the group a new id. */
+/* Returns true if the row was written before raft_recover(), which gives the group a new id. */
 extern bool raft_origin_is_inherited(const RaftOriginRow *origin);
 
-/* These store and delete a row.  After either, it must be read again before another change. */
+/*
+ * These store and delete a row.  After either call, the caller must read the row again before it makes
+ * another change.
+ */
 extern void raft_origin_write(const RaftOriginRow *origin);
 extern void raft_origin_delete(const RaftOriginRow *origin);
 
@@ -60,18 +63,24 @@ extern List *raft_origin_names(void);
  */
 extern void raft_origin_restore(void *row);
 
-/* Does that for all origins except those of single tables, and passes over those that fail. */
+/*
+ * Calls raft_origin_restore() for all origins except those of table synchronization workers, and skips
+ * those that fail.
+ */
 extern void raft_origins_restore(void);
 
 /* Stores the progress of the subscriptions that a database had before its adoption. */
 extern void raft_origins_adopt(void);
 
-/* Before a function reads or sets up an origin on the leader, brings the origins up to date. */
+/*
+ * Brings this server's origins up to date if it is the leader, and "function" is about to read or set up an
+ * origin.
+ */
 extern void raft_origins_before_call(Oid function);
 
 /*
- * Stores the progress of the session's origin; called before the commit of a transaction that has
- * an origin and an xid.  Raises FATAL 40001 if the group has progress that the session lacks.
+ * Stores the progress of the session's origin; called before the commit of a transaction that has an origin
+ * and an xid.  Raises FATAL 40001 if the group has progress that the session does not have.
  */
 extern void raft_origins_before_commit(void);
 

@@ -3,19 +3,19 @@
  * subscription_batches.c
  *	  Lets a subscription's worker that is behind commit several transactions as one.
  *
- * Each commit waits for a majority, and a worker applies one transaction after the other.  So if
- * the next transaction has already arrived completely, we withhold the COMMIT message before it,
- * and PostgreSQL continues in the same local transaction: a "batch".  Its last COMMIT message
- * advances the origin past all of it.  PostgreSQL still gets each BEGIN message, from which
- * should_apply_changes_for_rel() knows which changes a table's first copy already has.
+ * Each commit waits for a majority, and a worker applies one transaction after the other.  So if the next
+ * transaction has already arrived completely, we withhold the COMMIT message before it, and PostgreSQL
+ * continues in the same local transaction: a "batch".  The batch's last COMMIT message advances the origin
+ * past all its transactions.  PostgreSQL still gets each BEGIN message, from which
+ * should_apply_changes_for_rel() knows which changes a table's initial copy already has.
  *
- * Within a batch, the worker gets no keepalive, and never has to wait for a message.  In both cases
+ * Within a batch, the worker gets no keepalive, and never has to wait for a message.  In either case
  * send_feedback() would confirm to the publisher what the worker has not committed.
  *
- * An error undoes the whole batch.  But whoever advances the origin past a failed transaction
- * relies on the earlier ones being committed.  So such an error names no LSN, and does not disable
- * the subscription.  The next worker commits the transactions one by one, and if the error is that
- * of one transaction, it comes again as on one server.
+ * An error undoes the whole batch.  But a user who advances the origin past a failed transaction relies on
+ * the earlier ones being committed.  So such an error names no LSN, and does not disable the subscription.
+ * The next worker commits the transactions one by one, and if the error is that of one transaction, it
+ * occurs again, as on a plain server.
  *
  *-------------------------------------------------------------------------
  */
@@ -54,12 +54,12 @@ typedef struct Message
 	char		data[FLEXIBLE_ARRAY_MEMBER];	/* followed by a zero byte, as in libpq */
 } Message;
 
-/* What was read ahead, beginning with a COMMIT message.  All of it is in ahead_context. */
+/* The messages that we have read ahead, beginning with a COMMIT message.  All are allocated in ahead_context. */
 static MemoryContext ahead_context = NULL;
 static struct
 {
 	List	   *messages;
-	int			n_taken;		/* so many of them were passed on or withheld */
+	int			n_taken;		/* number of messages already passed on or withheld */
 	Size		bytes;
 	ErrorData  *error;			/* the connection's error that follows them, or NULL */
 }			ahead;
@@ -108,9 +108,9 @@ put(const char *data, int length)
 }
 
 /*
- * Reads ahead without waiting, and returns true if that has yielded all of an ordinary transaction.
- * Then "ahead" ends with its COMMIT message.  One with TRUNCATE does not count: followers would not
- * show a consumer the batch's earlier rows of that table.
+ * Reads ahead without waiting, and returns true if we now have a complete ordinary transaction.  Then
+ * "ahead" ends with its COMMIT message.  We return false for a transaction with TRUNCATE: in a batch,
+ * followers would not show a consumer the batch's earlier rows of that table.
  */
 static bool
 read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
@@ -137,8 +137,9 @@ read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
 }
 
 /*
- * Does the same, but keeps an error of the connection until all that precedes it is committed.  The
- * publisher's errors name an LSN, too.  libpqrcv_receive() holds nothing that needs a rollback.
+ * Like read_transaction(), but saves an error of the connection, to be raised once all that precedes it is
+ * committed.  We do so because the publisher's errors name an LSN, too.  Catching the error is safe, since
+ * libpqrcv_receive() holds nothing that needs a rollback.
  */
 static bool
 try_read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
@@ -182,7 +183,8 @@ describe_context(void *arg)
 
 /*
  * Returns true if the open transaction has locked a table for writing whose triggers fire in this worker.
- * They may rely on its end, by being deferred, by SET LOCAL or by its transaction id.
+ * Such triggers may depend on where the transaction ends: they may be deferred, use SET LOCAL, or read the
+ * transaction id.
  */
 static bool
 has_fired_triggers(void)
@@ -210,16 +212,18 @@ has_fired_triggers(void)
 }
 
 /*
- * At a COMMIT message, returns true if the open transaction may take another one.
+ * Called at a COMMIT message.  Returns true if the open transaction may go on with the publisher's next
+ * transaction.
  *
- * A worker's first transaction stays alone, since it may be one that fails.  After a failed batch,
- * so do as many as that can have had.  And we go on like that while the launcher would delay another
- * restart, so that a subscription whose batches all fail is no slower than without them.
+ * We commit a worker's first transaction alone, since it may be one that fails.  After a failed batch, we
+ * commit as many transactions singly as a batch can contain.  We continue singly for as long as the
+ * launcher would delay another restart, so that a subscription whose batches all fail is no slower than
+ * without batches.
  */
 static bool
 may_continue(void)
 {
-	static int	n_committed = 0;	/* counts only these transactions */
+	static int	n_committed = 0;	/* number of transactions committed singly for these reasons */
 	static bool follows_failure = false;
 
 	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()) || has_timed_out || has_fired_triggers())
@@ -245,15 +249,16 @@ may_continue(void)
 /*
  * Turns the open transaction into a batch.
  *
- * A batch that waits for a lock keeps those of transactions that one server would have committed.
- * So it gives up before a client that waits for these can become the victim of a deadlock.
+ * While a batch waits for a lock, it holds the locks of earlier transactions, which a plain server would
+ * have committed.  So we set lock_timeout, to give up before a client that waits for those locks can become
+ * the victim of a deadlock.
  */
 static void
 begin_batch(void)
 {
 	int			timeout_ms = Max(DeadlockTimeout / 2, 1);
 
-	/* LogicalRepApplyLoop() has pushed this entry, and keeps it as long as it applies anything. */
+	/* LogicalRepApplyLoop() has pushed this error context entry, and keeps it as long as it applies anything. */
 	if (standard_context == NULL)
 	{
 		standard_context = error_context_stack->callback;
@@ -265,7 +270,10 @@ begin_batch(void)
 								 GUC_ACTION_LOCAL, true, 0, false);
 }
 
-/* Returns true if PostgreSQL must not get this message.  For a COMMIT, does what remains of it. */
+/*
+ * Returns true if PostgreSQL must not get this message.  If we withhold a COMMIT, we do the part of its
+ * work that a batch still needs.
+ */
 static bool
 withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *conn)
 {
@@ -286,8 +294,9 @@ withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *con
 /*
  * Returns true, and stores a keepalive without a position in *buffer, if the worker should report its progress.
  *
- * LogicalRepApplyLoop() does so only at a keepalive, or when no message has arrived.  The publisher's keepalives
- * wait behind a full socket, which we can take longer than wal_sender_timeout to apply singly.
+ * LogicalRepApplyLoop() does so only at a keepalive, or when no message has arrived.  But the publisher's
+ * keepalives queue behind a full socket buffer, and applying that backlog one transaction at a time can
+ * take longer than wal_sender_timeout.
  */
 static bool
 make_keepalive(char **buffer)

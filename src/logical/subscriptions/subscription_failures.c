@@ -3,13 +3,13 @@
  * subscription_failures.c
  *	  Tells a subscription's worker how its predecessor has failed.
  *
- * Every error ends a worker, and PostgreSQL starts another one that does the same again.  That is
- * right for most errors.  But a batch must be repeated one transaction at a time.  And what is too
- * large for the log would fail for ever, and each time leave its rows dead in the table.
+ * Every error ends a worker, and PostgreSQL starts another one that does the same again.  That is right for
+ * most errors.  But a batch must be repeated one transaction at a time.  And a transaction that is too
+ * large for the log would fail forever, and leave dead rows in the table each time.
  *
- * The failures are kept in shared memory, and count only until the write fence is raised or
- * raft_pg.max_log_size changes.  Nothing but time depends on them: a worker that finds none fails
- * in the same way, and notes it again.
+ * The failures are kept in shared memory, and are valid only until the write fence is raised or
+ * raft_pg.max_log_size changes.  Losing one only costs time: the next worker fails in the same way, and
+ * records the failure again.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,7 +35,7 @@ typedef struct Failure
 	RaftWorkerFailure kind;
 } Failure;
 
-/* A part of the group's shared memory. */
+/* The recent failures of subscriptions' workers.  This is a part of the group's shared memory. */
 struct RaftWorkerFailures
 {
 	slock_t		mutex;
@@ -74,8 +74,8 @@ find(RaftWorkerFailures *all, Oid subscription, Oid table)
 }
 
 /*
- * Returns how the last worker for a subscription, or for one of its tables, has failed.  Forgets a
- * failure that no longer counts, since the setting may get its old value again.
+ * Returns how the last worker for a subscription, or for one of its tables, has failed.  We clear a failure
+ * that is no longer valid, since raft_pg.max_log_size may get its old value again.
  */
 static RaftWorkerFailure
 failure_of(Oid subscription, Oid table)

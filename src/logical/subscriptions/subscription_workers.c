@@ -7,11 +7,12 @@
  * The worker then takes its position from raft.origins, and ends when the fence is raised again.
  * It confirms a transaction to the publisher only after its commit, and so after a majority has it.
  *
- * These workers have no hooks, but they reach the publisher through the functions of
+ * PostgreSQL has no hooks in these workers, but they reach the publisher through the functions of
  * libpqwalreceiver.  We wrap some of those.
  *
- * Nor can a worker wait for an unbuilt index when it comes to a row.  So it waits before it begins,
- * and ends if another index becomes unbuilt.  Its successor then waits for that one.
+ * Without a hook, a worker also cannot wait for an unbuilt index when it is about to apply a row.  So it
+ * waits before it begins, and ends if another index becomes unbuilt.  Its successor then waits for that
+ * one.
  *
  *-------------------------------------------------------------------------
  */
@@ -50,7 +51,7 @@
 /* The functions of libpqwalreceiver. */
 static WalReceiverFunctionsType standard;
 
-/* The system identifier with which the slots of the current subscription's tables end. */
+/* The system identifier that ends the names of the current subscription's table synchronization slots. */
 static uint64 slot_system_id;
 
 /* In a worker of a replicated database: raft_order_fence() when it began.  Otherwise 0. */
@@ -59,16 +60,20 @@ static uint64 first_fence = 0;
 /* In such a worker, raft_group_index_state() before it last looked for unbuilt indexes. */
 static uint64 seen_indexes;
 
-/* True once this worker receives changes.  Until then, that of a table receives its first copy. */
+/*
+ * True once this worker receives changes.  Until then, a table synchronization worker receives its initial
+ * copy.
+ */
 static bool is_streaming = false;
 
 /* True if a batch of this worker was undone. */
 static bool has_lost_batch = false;
 
 /*
- * In a parallel apply worker, leaves a note for its apply worker.  That one raises an ERROR of its own when
- * we end, whatever the reason (ProcessParallelApplyMessage()).  raft_subscriptions_xact_event() then finds
- * the note before the subscription is disabled.
+ * In a parallel apply worker, records that our exit is not the subscription's fault.  The leader apply
+ * worker raises an ERROR of its own when we exit, whatever the reason (ProcessParallelApplyMessage()).
+ * raft_subscriptions_xact_event() then finds our record before disable_on_error can disable the
+ * subscription.
  */
 void
 raft_subscription_excuse_exit(void)
@@ -77,7 +82,7 @@ raft_subscription_excuse_exit(void)
 		raft_worker_failure_set(RAFT_FAILED_PARALLEL);
 }
 
-/* Ends this worker.  An ERROR would let disable_on_error blame the subscription. */
+/* Ends this worker with FATAL.  After an ERROR, disable_on_error would disable the subscription. */
 static void
 end_worker(const char *detail)
 {
@@ -89,9 +94,8 @@ end_worker(const char *detail)
 }
 
 /*
- * Ends this worker if the write fence was raised since it began.  What it knows may then be
- * outdated.  For example, it would skip the changes of a table that an orphan marks as
- * synchronized.
+ * Ends this worker if the write fence was raised since it began.  What the worker knows may then be
+ * outdated.  For example, it would skip the changes of a table that an orphan marks as synchronized.
  */
 static void
 check_fence(void)
@@ -144,7 +148,7 @@ may_be_searched(const RaftUnbuilt *unbuilt)
 	return is_searched;
 }
 
-/* Returns true if this worker cannot do without an index; a RaftIndexFilter. */
+/* Returns true if this worker needs the unbuilt index.  This is a RaftIndexFilter callback. */
 static bool
 needs_index(const RaftUnbuilt *unbuilt)
 {
@@ -166,10 +170,10 @@ check_indexes(void)
 }
 
 /*
- * Ends this worker before it can use an index that has become unbuilt; a relcache callback, in which
- * we cannot find out which one.  The commit would be too late: btbuild() bypasses the shared buffers,
- * where a page that we have read meanwhile would stay.  Each build begins with an invalidation of its
- * table, which we receive at the latest when we lock that.
+ * Ends this worker before it can use an index that has become unbuilt.  This is a relcache callback, so we
+ * cannot find out which index that is.  Checking at the commit would be too late: btbuild() bypasses the
+ * shared buffers, so a page that we had read during the build would stay there, outdated.  Each build
+ * begins by invalidating its table, and we receive that invalidation at the latest when we lock the table.
  */
 static void
 end_if_indexing(Datum arg, Oid relation)
@@ -199,9 +203,9 @@ await_indexes(RaftGroup *group)
 /* --- the connection to the publisher --- */
 
 /*
- * Returns a slot's name, or a command, with the name that a table's slot has for the whole group.
- * ReplicationSlotNameForTablesync() ends it with this server's system identifier, so the next
- * leader would neither find nor drop the slot.
+ * Returns a copy of a slot name or a command, in which a table synchronization slot has the name that the
+ * whole group uses.  Returns the argument if it has no such name.  ReplicationSlotNameForTablesync() ends
+ * the name with this server's system identifier, so the next leader would neither find nor drop the slot.
  */
 static char *
 rename_slot(const char *string)
@@ -217,8 +221,9 @@ rename_slot(const char *string)
 }
 
 /*
- * Creates a slot.  After a copy that was too large, exits instead.  LogicalRepSyncTableStart() has
- * just dropped the slot of that copy, for which the publisher would have kept all its WAL.
+ * Wraps walrcv_create_slot().  If the previous copy of the table was too large for the log, we exit
+ * instead.  LogicalRepSyncTableStart() has just dropped the slot of that copy, for which the publisher
+ * would have retained all its WAL.
  */
 static char *
 create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
@@ -231,7 +236,7 @@ create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
 	return (standard.walrcv_create_slot) (conn, rename_slot(name), RAFT_CREATE_SLOT_ARGS);
 }
 
-/* Executes a command such as DROP_REPLICATION_SLOT. */
+/* Wraps walrcv_exec(), to rename the slot in a command such as DROP_REPLICATION_SLOT. */
 static WalRcvExecResult *
 execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
 {
@@ -255,7 +260,8 @@ check_not_two_phase(int type)
 }
 
 /*
- * Receives a message.  A long copy that can no longer commit ends here, to begin again early.
+ * Wraps walrcv_receive().  We check the write fence for each message, so that a long copy that can no
+ * longer commit ends early, and can begin again.
  *
  * apply_handle_truncate() calls no hook, so we take note of a TRUNCATE when the next message is due.
  */
@@ -279,13 +285,13 @@ receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 }
 
 /*
- * Ends a stream.  If a table has just caught up, also commits its new state.
+ * Wraps walrcv_endstreaming().  If a table has just caught up, we also commit its new state.
  *
- * process_syncing_tables_for_sync() would first drop the table's slot.  If the leader changed
- * before the commit, the table could never catch up again.  The table's row in raft.origins is
- * deleted by the transaction that drops the slot, and otherwise tells drop_finished_slots() what is
- * left.  DROP SUBSCRIPTION would take the slot for dropped, so we keep the subscription locked
- * through both transactions.
+ * process_syncing_tables_for_sync() would first drop the table's slot.  If the leader changed before the
+ * commit, the table could never catch up again.  The table's row in raft.origins is deleted by the
+ * transaction that drops the slot, so a remaining row tells drop_finished_slots() that the slot may still
+ * exist.  DROP SUBSCRIPTION would assume that the slot is already dropped, so we keep the subscription
+ * locked through both transactions.
  */
 static void
 end_streaming(WalReceiverConn *conn, TimeLineID *timeline)
@@ -307,7 +313,10 @@ end_streaming(WalReceiverConn *conn, TimeLineID *timeline)
 										true, me.table));
 }
 
-/* Drops the slots and rows of tables whose workers did not get to that after end_streaming(). */
+/*
+ * Drops the publisher's slots, and the rows in raft.origins, of tables whose workers have ended after
+ * end_streaming() without doing so.
+ */
 static void
 drop_finished_slots(WalReceiverConn *conn, Oid subscription)
 {
@@ -329,7 +338,7 @@ drop_finished_slots(WalReceiverConn *conn, Oid subscription)
 	MemoryContextSwitchTo(context);
 }
 
-/* Starts a stream.  For the apply worker, this is the last chance to send other commands. */
+/* Wraps walrcv_startstreaming().  For the apply worker, this is the last chance to send other commands. */
 static bool
 start_streaming(WalReceiverConn *conn, const WalRcvStreamOptions *options)
 {
@@ -420,8 +429,9 @@ begin_work(void)
 /*
  * Tells the next worker what it must know about the transaction that is being aborted.
  *
- * A transaction may have half of the log.  One that has failed with less than a quarter has met those
- * of other sessions, or a full disk, so it is tried again.  A first copy is too costly for that.
+ * A transaction may use half of the log.  If one has failed with less than a quarter, other sessions'
+ * transactions or a full disk were in its way, so we let it be tried again.  We do not retry an initial
+ * copy, which is too costly.
  */
 static void
 note_failure(void)

@@ -3,8 +3,8 @@
  * subscriptions.c
  *	  The statements on subscriptions, and their side effects on other nodes.
  *
- * pg_subscription and pg_subscription_rel are replicated like other catalogs.  What remains is the
- * state outside of them: origins, workers and statistics.
+ * pg_subscription and pg_subscription_rel are replicated like other catalogs.  This file takes care of the
+ * state outside those catalogs: origins, workers and statistics.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,8 +33,9 @@
 #include "utils/syscache.h"
 
 /*
- * CREATE SUBSCRIPTION skips a random number of OIDs below this.  All databases share the catalog,
- * and their leaders may be different servers, whose counters tend to be equal.
+ * CREATE SUBSCRIPTION skips a random number of OIDs, fewer than this, to make collisions unlikely.  All
+ * databases share pg_subscription, and their leaders may be different servers, whose OID counters tend to
+ * be equal.
  */
 #define OID_SPREAD	8192
 
@@ -86,9 +87,9 @@ raft_subscription_has_conninfo(Node *statement)
 }
 
 /*
- * Raises an ERROR for an option that a group cannot provide.  Only a client's session can prepare
- * a transaction for it.  And to retain dead tuples, followers would keep a slot that no worker
- * advances.
+ * Raises an ERROR for an option that a group cannot provide.  We reject two_phase because only a client's
+ * session can prepare a transaction for the group.  We reject retain_dead_tuples because followers would
+ * keep a slot that no worker advances.
  */
 static void
 check_options(List *options)
@@ -115,9 +116,10 @@ create_subscription(const RaftUtility *call, const CreateSubscriptionStmt *state
 }
 
 /*
- * Executes ALTER SUBSCRIPTION.  ENABLE also lets the subscription go on after raft_recover().  The
- * other forms may add a table with an unbuilt index, for which only a new worker would wait.  All
- * forms let the workers try again what was too large for the log.
+ * Executes ALTER SUBSCRIPTION.  ENABLE also lets the subscription go on after raft_recover().  The other
+ * forms may add a table with an unbuilt index, for which only a new worker would wait, so we end the
+ * workers if any index is unbuilt.  After any form, the workers retry a copy or transaction that was too
+ * large for the log.
  */
 static void
 alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *statement)
@@ -142,7 +144,10 @@ alter_subscription(const RaftUtility *call, const AlterSubscriptionStmt *stateme
 	}
 }
 
-/* Executes ALTER SUBSCRIPTION RENAME, and renames its rows while no worker commits. */
+/*
+ * Executes ALTER SUBSCRIPTION RENAME, and renames the subscription's rows in raft.origins.  Our lock on
+ * that table prevents any worker from committing at the same time.
+ */
 static void
 rename_subscription(const RaftUtility *call, const RenameStmt *statement)
 {
@@ -155,7 +160,10 @@ rename_subscription(const RaftUtility *call, const RenameStmt *statement)
 	}
 }
 
-/* Executes DROP SUBSCRIPTION, which stops the workers, and then deletes its rows. */
+/*
+ * Executes DROP SUBSCRIPTION, which stops the workers, and then deletes the subscription's rows in
+ * raft.origins.
+ */
 static void
 drop_subscription(const RaftUtility *call, const DropSubscriptionStmt *statement)
 {
@@ -174,7 +182,7 @@ raft_subscriptions_utility(const RaftUtility *call)
 		(IsA(statement, RenameStmt) &&
 		 ((RenameStmt *) statement)->renameType == OBJECT_SUBSCRIPTION);
 
-	/* A refusal at the commit would come after the publisher has created or dropped a slot. */
+	/* Check now: an error at the commit would come after the publisher has created or dropped a slot. */
 	if (is_ours && raft_replicates_database())
 		raft_catalog_check_ddl();
 	if (!is_ours || !raft_origins_are_replicated())
@@ -224,7 +232,10 @@ follow_catalogs(Oid subscription, bool only_tables)
 	}
 }
 
-/* Raises an ERROR if a subscription from before the adoption has an option of check_options(). */
+/*
+ * Raises an ERROR if the database that is to be adopted has a subscription with an option that
+ * check_options() would reject.
+ */
 static void
 check_adoption(void)
 {
@@ -245,7 +256,10 @@ check_adoption(void)
 	}
 }
 
-/* Checks again, since DDL may have run beside raft_start(), and stores the subscriptions' progress. */
+/*
+ * Stores the subscriptions' progress during an adoption.  We repeat check_adoption(), since DDL may have
+ * run concurrently with raft_start().
+ */
 static void
 adopt(void)
 {
@@ -254,8 +268,9 @@ adopt(void)
 }
 
 /*
- * Prepares the subscriptions for a life without the group.  Unless this is the last member,
- * disables them and takes their slots away: they would consume or drop what the group still needs.
+ * Prepares the subscriptions of a node that leaves its group.  Unless this is the last member, we disable
+ * them and clear their slot names.  Otherwise they would consume or drop the slots on the publisher, which
+ * the group still needs.
  */
 static void
 leave(bool is_last)
@@ -281,8 +296,8 @@ leave(bool is_last)
 }
 
 /*
- * Drops the subscriptions of a database, which dropdb() would refuse.  DROP DATABASE has found
- * none, so this server had not yet applied their DROP SUBSCRIPTION.
+ * Drops the subscriptions of a database, since dropdb() refuses a database that has any.  The DROP DATABASE
+ * statement has found none, so this server just had not yet applied their DROP SUBSCRIPTION.
  */
 static void
 drop_database(Oid database)

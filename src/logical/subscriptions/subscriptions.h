@@ -25,10 +25,10 @@ extern const RaftSubscriptionHooks raft_subscription_callbacks;
 /* Returns a copy of the subscription with this OID, of any database, or NULL. */
 extern Form_pg_subscription raft_subscription_find(Oid subscription);
 
-/* Returns a table's srsubstate, or SUBREL_STATE_UNKNOWN if the subscription lacks the table. */
+/* Returns a table's srsubstate, or SUBREL_STATE_UNKNOWN if the subscription does not have the table. */
 extern char raft_subscription_state(Oid subscription, Oid table);
 
-/* Returns true if a table has yet to be copied or to catch up, with its own slot and origin. */
+/* Returns true if a table has yet to be copied or to catch up, and so needs a slot and an origin of its own. */
 extern bool raft_subscription_copies(Oid subscription, Oid table);
 
 /*
@@ -37,10 +37,10 @@ extern bool raft_subscription_copies(Oid subscription, Oid table);
  */
 extern void raft_subscription_check_database(Oid subscription);
 
-/* Returns true for a statement that gives a subscription of a group its connection string. */
+/* Returns true if the statement sets the connection string of a subscription in a replicated database. */
 extern bool raft_subscription_has_conninfo(Node *statement);
 
-/* Utility handler that checks the statements on subscriptions, and keeps raft.origins in line. */
+/* Utility handler that checks the statements on subscriptions, and updates raft.origins to match. */
 extern void raft_subscriptions_utility(const RaftUtility *call);
 
 /* --- subscription_workers.c --- */
@@ -49,14 +49,15 @@ extern void raft_subscriptions_utility(const RaftUtility *call);
 extern void raft_subscription_use_slots(const char *subscription);
 
 /*
- * Call this before a worker ends with FATAL for a reason that must not count for disable_on_error.  It
- * cannot fail.
+ * Must be called before a subscription's worker exits with FATAL for a reason that is not the
+ * subscription's fault, so that disable_on_error does not disable the subscription.  This cannot fail.
  */
 extern void raft_subscription_excuse_exit(void);
 
 /*
- * These are transaction callbacks for any process.  The first must run before a new worker waits
- * for this node to lead, and the second after that, but before the write set is complete.
+ * These transaction callbacks may be called in any process.  raft_subscriptions_before_wait() must run
+ * before a new worker waits for this node to lead, and raft_subscriptions_xact_event() after that wait, but
+ * before the write set is complete.
  */
 extern void raft_subscriptions_before_wait(XactEvent event);
 extern void raft_subscriptions_xact_event(XactEvent event);
@@ -67,34 +68,40 @@ extern void raft_subscriptions_xact_event(XactEvent event);
 extern int	raft_received_type(const char *data, int length);
 
 /*
- * Does what "receive" does for a stream of changes, but withholds a COMMIT message if the next
- * transaction has arrived.
+ * Calls "receive", which is walrcv_receive(), for a stream of changes.  We withhold a COMMIT message if the
+ * next transaction has already arrived, so that PostgreSQL commits both together.
  */
 extern int	raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buffer,
 							   pgsocket *wait_fd);
 
-/* Raises ERROR 55P03 if the open batch must not commit, since one server would have waited for a lock. */
+/*
+ * Raises ERROR 55P03 if the open batch must not commit, because a function has caught our lock timeout,
+ * where a plain server would have waited for the lock.
+ */
 extern void raft_batch_before_commit(void);
 
-/* Must be called at the end of each transaction of a worker.  Returns true if a batch is undone. */
+/* Must be called at the end of each transaction of a worker.  Returns true if a batch has been rolled back. */
 extern bool raft_batch_end(bool is_commit);
 
 /* --- subscription_failures.c --- */
 
 typedef enum RaftWorkerFailure
 {
-	RAFT_NO_FAILURE,			/* or in a way that needs no attention */
+	RAFT_NO_FAILURE,			/* no failure, or one that needs no attention */
 	RAFT_FAILED_BATCH,			/* a batch was undone, and no worker has begun to repeat it */
 	RAFT_FAILED_PARALLEL,		/* we have ended a parallel apply worker of the running apply
 								 * worker */
-	RAFT_FAILED_LARGE_COPY,		/* a first copy was too large for the log; its slot still exists */
-	RAFT_FAILED_TOO_LARGE		/* that, or a transaction, was too large; nothing remains to do */
+	RAFT_FAILED_LARGE_COPY,		/* an initial copy was too large for the log; its slot still exists */
+	RAFT_FAILED_TOO_LARGE		/* a copy or a transaction was too large; nothing is left to clean up */
 } RaftWorkerFailure;
 
-/* The part of a group's shared memory that holds these. */
+/* The part of a group's shared memory that holds the failures of subscriptions' workers. */
 extern const RaftGroupPart raft_worker_failures_part;
 
-/* In a worker, these read what its predecessors have noted, and change it.  The second cannot fail. */
+/*
+ * In a subscription's worker, raft_worker_failure() returns the failure that its predecessors have
+ * recorded, and raft_worker_failure_set() replaces that record.  The latter cannot fail.
+ */
 extern RaftWorkerFailure raft_worker_failure(void);
 extern void raft_worker_failure_set(RaftWorkerFailure kind);
 

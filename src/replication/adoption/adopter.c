@@ -61,9 +61,9 @@ commit(void)
 }
 
 /*
- * Waits, in a transaction of its own, for the end of the transactions that now hold the lock
- * "which": those that have run DDL before raft_start(), or those that commit without a log entry.
- * "activity" is shown in pg_stat_activity meanwhile.
+ * Waits, in a transaction of its own, for the end of the transactions that now hold the lock "which": those
+ * that have run DDL before raft_start(), or those that commit without a log entry.  During the wait,
+ * pg_stat_activity shows "activity".
  */
 static void
 await_lockers(RaftAdoptionLock which, const char *activity)
@@ -201,7 +201,7 @@ await_running_xids(void)
 	SPI_finish();
 	PopActiveSnapshot();
 
-	/* Commit before waiting, so that our MVCC snapshot does not hold back VACUUM meanwhile. */
+	/* Commit before waiting, so that our MVCC snapshot does not hold back VACUUM during the wait. */
 	commit();
 
 	StartTransactionCommand();

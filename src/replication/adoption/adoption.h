@@ -32,8 +32,8 @@ typedef enum RaftAdoptionLock
 extern void raft_adoption_await(RaftAdoptionLock which);
 
 /*
- * Takes a lock, until the current transaction ends, that blocks DDL of other sessions in a database
- * that is not replicated yet. The first raft_start() uses it to keep an empty database empty.
+ * Takes a lock, until the current transaction ends, that blocks DDL of other sessions in a database that is
+ * not replicated yet.  The first raft_start() uses it to make sure that an empty database stays empty.
  * Returns false, without waiting or taking the lock, if another transaction has begun DDL.
  */
 extern bool raft_adoption_exclude_ddl(void);

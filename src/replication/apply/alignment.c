@@ -103,9 +103,9 @@ await_fence(RaftGroup *group)
  * Commits the entry that gives all members this leader's OIDs after pg_upgrade, if such an
  * "alignment" is due.
  *
- * The commit fails if the write fence was raised after the transaction got its xid, which covers
- * every case in which the applier may have changed the catalogs meanwhile.  An error ends the
- * maintenance worker, and the launcher starts it again.
+ * The commit fails if the write fence was raised after the transaction got its xid, which covers every case
+ * in which the applier may have changed the catalogs in the meantime.  An error ends the maintenance
+ * worker, and the launcher starts it again.
  */
 void
 raft_alignment_run(RaftGroup *group)

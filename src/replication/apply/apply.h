@@ -41,7 +41,7 @@ extern void raft_session_discard(void);
 
 /* --- skip.c --- */
 
-/* The SQLSTATE that is recorded as the result of an entry that was skipped by raft_skip(). */
+/* The SQLSTATE that we record as the result of an entry that raft_skip() has skipped. */
 #define RAFT_ERRCODE_SKIPPED	ERRCODE_OPERATOR_INTERVENTION
 
 /*
@@ -201,7 +201,10 @@ extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
  */
 extern void raft_maintenance_request(RaftGroup *group);
 
-/* Does some maintenance in transactions of its own, or records its "failure" if that is not NULL. */
+/*
+ * A callback that does some maintenance in transactions of its own.  If "failure" is not NULL, the previous
+ * call has raised that error, and the callback records it instead.
+ */
 typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
 
 /*

@@ -8,11 +8,11 @@
  * subtransaction for each command.  The other commands then keep their effects, and the error is
  * recorded as the result of its command.
  *
- * A transient error (see raft_error_is_deterministic()), or an error of an entry that is neither a
- * command nor from raft_add_command_table(), aborts the batch.  Nothing is applied then, and the
- * caller tries again later.  The exception is an error that raft_inserter_blame() has attributed to
- * an index during the first try: the batch is applied again at once, leaving that index unbuilt.
- * So it is after any error while index workers were in use, and then without them.
+ * A transient error (see raft_error_is_deterministic()), or an error of an entry that is neither a command
+ * nor from raft_add_command_table(), aborts the batch.  Nothing is applied then, and the caller tries again
+ * later.  The exception is an error that raft_inserter_blame() has attributed to an index during the first
+ * try: the batch is applied again at once, leaving that index unbuilt.  Likewise, after any error while
+ * index workers were in use, we apply the batch again without them.
  *
  *-------------------------------------------------------------------------
  */
@@ -274,8 +274,9 @@ may_be_decoded(void)
 }
 
 /*
- * Returns true if we may have to commit this entry with a replication origin, and therefore by itself.  The
- * segments of a large transaction are in its chunks, and we do not read those ahead.
+ * Returns true if we may have to commit this entry with a replication origin, and therefore in a
+ * transaction of its own.  The segments of a large transaction are in its chunks, and we do not read those
+ * ahead.
  */
 static bool
 may_have_origin(const RaftBatchEntry *item)

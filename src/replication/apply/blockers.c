@@ -8,10 +8,10 @@
  * process that blocks the applier for longer than raft_pg.max_apply_delay is canceled, and if that
  * does not help, terminated.
  *
- * On a new leader, blockers are canceled without that delay.  No session can write until the node
- * has applied what earlier leaders committed, and no reader is worth such an outage.  The same holds for
- * a leader that has an orphan, once its applier is so late that it would soon hand over: any client could
- * otherwise end all sessions of the server with a canceled COMMIT and a lock.
+ * On a new leader, blockers are canceled without that delay.  No session can write until the node has
+ * applied what earlier leaders committed, and no reader is worth such an outage.  The same holds for a
+ * leader that has an orphan, once its applier is so late that it would soon transfer the leadership: any
+ * client could otherwise end all sessions of the server with a canceled COMMIT and a lock.
  *
  * The applier cannot end its blockers itself: it sleeps in the lock manager, and giving up the wait
  * would cost it its place in the lock's queue.  Nor can the node worker, which must never wait for
@@ -157,7 +157,10 @@ applying_pids(RaftGroup *group)
 	return lcons_int(pid, raft_index_workers_pids(pid));
 }
 
-/* These processes often wait for each other's page and extension locks, which does not count. */
+/*
+ * The applier and its index workers often wait for each other's page locks and relation extension locks.
+ * We ignore those waits.
+ */
 bool
 raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 {
@@ -219,7 +222,10 @@ is_preparing_to_lead(RaftGroup *group)
 		(!raft_group_has_caught_up(group) || raft_group_starting(group));
 }
 
-/* Returns true if this node leads, but has begun to lag, and takes no writes until an orphan is applied. */
+/*
+ * Returns true if this node leads, accepts no writes until an orphan is applied, and its applier has begun
+ * to lag.
+ */
 static bool
 is_late_with_orphan(RaftGroup *group, const Watch *watch)
 {
@@ -272,9 +278,9 @@ table_name(Oid relation)
 }
 
 /*
- * Returns the table of the row for which the applier is waiting, or InvalidOid if unknown.  A
- * process that waits for a row waits on the xid of the transaction that changed the row.  Meanwhile
- * it holds a tuple lock, whose tag identifies the table.
+ * Returns the table of the row for which the applier is waiting, or InvalidOid if unknown.  A process that
+ * waits for a row waits on the xid of the transaction that changed the row.  During that wait, it holds a
+ * tuple lock, whose tag identifies the table.
  */
 static Oid
 table_of_awaited_row(RaftGroup *group)
@@ -509,8 +515,9 @@ cancel_maintenance(RaftGroup *group, const RaftLockWait *wait)
 }
 
 /*
- * Cancels an applier that waits for a prepared transaction, and returns true, if that may be one of
- * the group's.  Its COMMIT PREPARED would wait for the applier.
+ * Cancels the applier, and returns true, if the prepared transaction that blocks it may be a local prepared
+ * transaction of the group.  That would be a deadlock, since the COMMIT PREPARED would wait for the
+ * applier.
  */
 static bool
 cancel_applier(RaftGroup *group)

@@ -25,17 +25,17 @@ typedef struct RaftLockWait
 } RaftLockWait;
 
 /*
- * Returns true, and fills *wait, if the group's applier is waiting for a heavyweight lock that
- * another process blocks. While a Raft snapshot is being installed, this looks at the snapshot
- * worker instead.  The wait of an index worker counts as one of its applier.
+ * Returns true, and fills *wait, if the group's applier is waiting for a heavyweight lock that another
+ * process blocks.  While a Raft snapshot is being installed, this looks at the snapshot worker instead.  We
+ * treat a wait of one of the applier's index workers as a wait of the applier.
  */
 extern bool raft_applier_waits(RaftGroup *group, RaftLockWait *wait);
 
 /*
- * The first function returns true if the applier waits for a lock of this session, directly or
- * through other lock waits.  A session with the right to commit counts as the applier of its own
- * entry, and must not call this.  The second function raises ERROR 40001 in that case; it is for a
- * session that waits for the applier in order to read.
+ * raft_is_blocking_applier() returns true if the applier waits for a lock of this session, directly or
+ * through other lock waits.  A session that has the right to commit is treated as the applier of its own
+ * entry, and must not call this.  raft_check_not_blocking_applier() raises ERROR 40001 in the same case; it
+ * is for a session that waits for the applier in order to read.
  */
 extern bool raft_is_blocking_applier(RaftGroup *group);
 extern void raft_check_not_blocking_applier(RaftGroup *group);

@@ -4,9 +4,8 @@
  *	  Builds this node's unbuilt indexes, concurrently with the applier and with sessions.
  *
  * An "unbuilt" index is valid for the group, but has not been built on this node yet (see
- * indexes/README.md, which also compares the steps with those of DefineIndex()).  As in CREATE
- * INDEX CONCURRENTLY, the build takes three transactions, so that the table can be written
- * meanwhile:
+ * indexes/README.md, which also compares the steps with those of DefineIndex()).  As in CREATE INDEX
+ * CONCURRENTLY, the build takes three transactions, so that the table can be written during the build:
  *
  *	1	Set relhasindex, so that writers make no HOT updates that change the index's columns.
  *	2	Wait for writers that have not seen that flag, fill the index from an MVCC snapshot, and set
@@ -76,8 +75,8 @@ static RaftTime retry_at = 0;
 /* --- building one index --- */
 
 /*
- * Sets the table's relhasindex, if the table still exists.  The caller's lock must keep VACUUM and
- * ANALYZE away until the index is ready, since they clear the flag of a table with no ready index.
+ * Sets the table's relhasindex, if the table still exists.  The caller's lock must block VACUUM and ANALYZE
+ * until the index is ready, since they clear the flag of a table with no ready index.
  *
  * Without the flag, RelationGetIndexAttrBitmap() reports no indexed columns, and heap_update()
  * changes them by HOT updates.  validate_index() compares only TIDs, so it would leave such a row
@@ -148,7 +147,7 @@ build_step(const RaftUnbuilt *unbuilt)
 	raft_indexes_await_writers(table);
 	index = index_open(unbuilt->index, RowExclusiveLock);
 	is_ready = index->rd_index->indisready;
-	XactReadOnly = true;		/* keeps index expressions from calling setval() */
+	XactReadOnly = true;		/* prevents index expressions from calling setval() */
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_index_become_owner(table, unbuilt->index, &self);
 	if (is_ready)
@@ -164,10 +163,9 @@ build_step(const RaftUnbuilt *unbuilt)
 }
 
 /*
- * Builds one unbuilt index, in the transactions that the top of this file lists.  Skips filling it
- * if indisready is already set, and stops if the index is no longer unbuilt.  A session-level lock
- * on the table keeps DDL and VACUUM away between the transactions; if there is an error, the abort
- * releases that lock.
+ * Builds one unbuilt index, in the transactions that the top of this file lists.  Skips filling it if
+ * indisready is already set, and stops if the index is no longer unbuilt.  A session-level lock on the
+ * table blocks DDL and VACUUM between the transactions; if there is an error, the abort releases that lock.
  */
 static void
 build(const void *arg, const ErrorData *unused)
@@ -224,7 +222,7 @@ record_failure(const void *arg, const ErrorData *error)
 	raft_session_commit();
 }
 
-/* Returns the job of building an index. */
+/* Returns the RaftJob that stands for building this index. */
 static RaftJob
 job_of(const RaftUnbuilt *unbuilt)
 {
@@ -257,7 +255,8 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	else
 		(void) raft_job_attempt(group, job, record_failure, unbuilt, error);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
-	raft_group_wake(group, RAFT_WORKER_APPLIER);	/* it may have put off a write, too */
+	raft_group_wake(group, RAFT_WORKER_APPLIER);	/* the applier may have postponed a write for this index,
+													 * too */
 	return outcome;
 }
 

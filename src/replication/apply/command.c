@@ -59,7 +59,7 @@ raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	ResourceOwner owner = CurrentResourceOwner;
 	ErrorData  *volatile error = NULL;
 
-	if (run->call == NULL)		/* otherwise an earlier command of this transaction has done it */
+	if (run->call == NULL)		/* otherwise we have done so for an earlier command of this transaction */
 		notice_ddl();
 	if (!run->careful)
 	{
@@ -99,9 +99,9 @@ raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 /*
  * Looks up the apply function by its name, if necessary, and passes a command to it.
  *
- * All nodes have the same catalogs at one index, so a function that is missing is an error like
- * those that it could raise.  Waiting for it would stop the group: the DDL that creates it could
- * only commit after this command.
+ * All nodes have the same catalogs at one index, so if the function is missing, it is missing on all nodes,
+ * and we treat that like an error that the function has raised.  Waiting for the function would stop the
+ * group: the DDL that creates it could only commit after this command.
  */
 static void
 call_apply_function(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)

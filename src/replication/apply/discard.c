@@ -3,11 +3,11 @@
  * discard.c
  *	  Frees a full disk by discarding the rows of tables that later entries drop or truncate.
  *
- * If a table has filled a follower's disk, its DROP TABLE waits in the log behind rows that the
- * follower cannot store.  So an applier that fails for lack of room looks ahead in the committed
- * log.  If a table is dropped or truncated there, it empties it at once (snapshot/discarded_tables.c),
- * and passes over its rows (writeset/apply.c) until it reaches that entry.  The node needs nothing but
- * its own log for that, so the loss of other members cannot leave it incomplete.
+ * If a table has filled a follower's disk, its DROP TABLE waits in the log behind rows that the follower
+ * cannot store.  So an applier that fails because the disk is full looks ahead in the committed log.  If a
+ * table is dropped or truncated there, the applier empties the table at once (snapshot/discarded_tables.c),
+ * and skips its rows (writeset/apply.c) until it reaches that entry.  The node needs nothing but its own
+ * log for that, so the loss of other members cannot leave it incomplete.
  *
  *-------------------------------------------------------------------------
  */
@@ -59,9 +59,9 @@ enter_old_table(Oid oid)
  * Adds the tables in an entry's RAFT_SEGMENT_OLD_TABLES to "old_tables".  This is a callback of
  * raft_log_visit(), whose argument is the Applier.
  *
- * If a table gives its file to another one, as with pg_repack, its rows outlive a later DROP.  An entry
- * does not count as emptying a table if it may have no effect, because of its request id or raft_skip(),
- * or if a session of this node may have committed it already.
+ * If a table gives its file to another one, as with pg_repack, its rows outlive a later DROP.  We do not
+ * rely on an entry to empty a table if the entry may have no effect, because of its request id or
+ * raft_skip(), or if a session of this node may have committed it already.
  */
 static void
 note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
@@ -80,7 +80,7 @@ note_old_tables(void *arg, RaftIndex index, const RaftEntry *entry)
 	}
 }
 
-/* Replaces "old_tables" by what the committed entries say that this node has not applied. */
+/* Rebuilds "old_tables" from the committed entries that this node has not applied yet. */
 static void
 look_ahead(const Applier *applier)
 {
@@ -136,7 +136,7 @@ raft_discard_check_query(const EState *estate)
 	}
 }
 
-/* We take the locks that COPY is about to take.  Since PostgreSQL 19 it can read all partitions. */
+/* We take the locks that COPY is about to take.  From PostgreSQL 19 on, COPY can read all partitions. */
 void
 raft_discard_check_statement(const Node *statement)
 {

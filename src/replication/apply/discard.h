@@ -26,8 +26,8 @@ extern void raft_discard_tables_ahead(const Applier *applier);
 extern List *raft_discard_emptied_after(RaftIndex index);
 
 /*
- * These raise ERROR 40001 if a query that has just been started, or a COPY TO that is about to be,
- * uses a table whose rows this node has discarded.
+ * These raise ERROR 40001 if a query that has just been started, or a COPY TO that is about to start, uses
+ * a table whose rows this node has discarded.
  */
 extern void raft_discard_check_query(const EState *estate);
 extern void raft_discard_check_statement(const Node *statement);

@@ -4,8 +4,8 @@
  *	  The table of callbacks by which the applier handles each kind of log entry.
  *
  * A kind that is not in the table comes from a newer version of raft_pg.  Such an entry may change
- * anything, so neither it nor any later entry is applied until the library on this server has been
- * updated.  Meanwhile the node still votes, replicates and serves its log.
+ * anything, so neither it nor any later entry is applied until the library on this server has been updated.
+ * Until then, the node still votes, replicates and serves its log.
  *
  *-------------------------------------------------------------------------
  */
@@ -110,7 +110,10 @@ pause_for_checksums(RaftGroup *group, RaftIndex index, const RaftBatchEntry *ite
 	pfree(number);
 }
 
-/* Applies a step of a two-phase commit.  As after DDL, the applier's transaction then ends. */
+/*
+ * Applies a step of the two-phase commit between groups (roles/cross_group.c).  As after DDL, the applier's
+ * transaction then ends.
+ */
 static void
 execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -118,7 +121,10 @@ execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	run->has_defined = true;
 }
 
-/* Only tells the readers of the group's slots that a later transaction may use this entry's positions. */
+/*
+ * Applies a RAFT_ENTRY_PADDING.  It changes nothing, and only tells the readers of failover slots that a
+ * later transaction may use this entry's positions.
+ */
 static void
 execute_padding(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {

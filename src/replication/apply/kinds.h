@@ -13,14 +13,14 @@
 #include "server/group/group.h"
 #include "raft/wire/chunk.h"
 
-/* What a transaction that commits entries means to the consumer of a group's slot. */
+/* What a transaction that commits entries means to the consumer of a failover slot. */
 typedef enum RaftEventsKind
 {
 	RAFT_EVENTS_NONE,			/* the entries concern only raft_pg itself */
 	RAFT_EVENTS_PADDING,		/* the entry is a RAFT_ENTRY_PADDING */
 	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
-	RAFT_EVENTS_WITH_ORIGIN		/* the leader's had a replication origin, which ours may be missing */
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's transaction had a replication origin, which ours may not have */
 } RaftEventsKind;
 
 /*
@@ -37,9 +37,9 @@ typedef struct RaftBatchRun
 								 * transaction's entry to the next */
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
-	RaftEventsKind events;		/* what the last transaction's entry means to a consumer */
+	RaftEventsKind events;		/* what the last transaction's entry means to the consumer of a failover slot */
 	uint32		padding;		/* from its RAFT_SEGMENT_PADDING */
-	RaftSegment origin;			/* its RAFT_SEGMENT_ORIGIN, if we commit with that; else empty */
+	RaftSegment origin;			/* that entry's RAFT_SEGMENT_ORIGIN, if we commit with that origin; else empty */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
@@ -76,7 +76,10 @@ typedef struct RaftKind
 /* Returns the callbacks for this kind of entry.  For an unknown kind, "execute" raises an ERROR. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
-/* How the lower layers reach src/logical, whose slots.h describes these.  hooks.c sets them. */
+/*
+ * The callbacks by which the lower layers reach src/logical.  logical/slots/slots.h describes the
+ * functions, and hooks.c sets the pointers.
+ */
 typedef struct RaftFailoverSlotHooks
 {
 	const RaftKind *kind;
@@ -168,7 +171,10 @@ typedef struct RaftSegments
 	char	   *rows;			/* data of the segment returned last, if it was read from chunks
 								 * and is to be freed when the next segment is read; else NULL */
 
-	/* If set, replaces "entry" by a further one when it is used up, or returns false. */
+	/*
+	 * If set, this is called when "entry" is used up.  It replaces "entry" with the next one, or returns
+	 * false if there is none.
+	 */
 	bool		(*refill) (struct RaftSegments *segments);
 } RaftSegments;
 

@@ -80,7 +80,10 @@ raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorD
 	return error;
 }
 
-/* Commits or discards what this group has prepared; a RaftMaintenanceStep. */
+/*
+ * Commits or discards the cross-group changes that this group has prepared.  This is a RaftMaintenanceStep
+ * callback.
+ */
 static void
 settle_prepared(const void *arg, const ErrorData *failure)
 {

@@ -142,9 +142,9 @@ raft_parallel_awaited_pid(RaftGroup *group)
 }
 
 /*
- * before_shmem_exit callback that terminates the parallel applier when the applier exits. Once the
- * applier is gone, nothing keeps the snapshot worker from replacing the tables that the parallel
- * applier is writing.
+ * before_shmem_exit callback that terminates the parallel applier when the applier exits.  Once the applier
+ * is gone, nothing prevents the snapshot worker from replacing the tables that the parallel applier is
+ * writing.
  */
 static void
 stop_at_exit(int code, Datum arg)

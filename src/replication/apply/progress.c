@@ -63,7 +63,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	{
 		raft_session_begin();
 
-		/* No other node can have handed out values of a database that is being adopted. */
+		/* Skip this during an adoption: no other node can have handed out values of that database yet. */
 		if (!raft_group_is_adopting(applier->group))
 			raft_sequences_skip();
 		raft_catalog_skip_oids();
@@ -154,7 +154,10 @@ raft_applier_publish_batch(Applier *applier, const RaftBatch *batch)
 		raft_group_set_oldest_chunk(group, applier->state.oldest_chunk);
 	}
 
-	/* The leader must not see an entry as applied before it learns of its unbuilt indexes. */
+	/*
+	 * Do this before we publish the index: the leader must not see an entry as applied before it learns of
+	 * that entry's unbuilt indexes.
+	 */
 	raft_maintenance_request(group);
 	(void) raft_applier_publish_applied(applier, applier->applied);
 	if (batch->first <= raft_group_awaited(group))

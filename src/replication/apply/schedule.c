@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * schedule.c
- *	  Keeps one job of the maintenance worker, an index build or a task, from holding up the others.
+ *	  Prevents one job of the maintenance worker, an index build or a task, from holding up the others.
  *
  * The worker does one job at a time.  A periodic timeout cancels that job in two cases:
  *
@@ -41,15 +41,15 @@
 /* Any job may wait this long.  ProcSleep() cancels an autovacuum only after deadlock_timeout. */
 #define WAIT_MS			((int64) DeadlockTimeout + 3000)
 
-/* How often wait_limit() doubles that at most. */
+/* wait_limit() doubles WAIT_MS at most this many times. */
 #define MAX_DOUBLINGS	4
 
-/* A blocked job is deferred for this many times its work and WAIT_MS. */
+/* A blocked job is deferred for this many times the sum of its working time and WAIT_MS. */
 #define DEFER_FACTOR	2
 
 /*
- * On a follower, a build gives way to new unique indexes only this often.  Otherwise a long one would
- * never end beside, say, the periodic refresh of a materialized view.
+ * On a follower, a build gives way to new unique indexes only this often.  Otherwise a long build would
+ * never finish while, for example, there is the periodic refresh of a materialized view.
  */
 #define MAX_PREEMPTIONS	3
 
@@ -65,7 +65,7 @@ typedef struct Blocked
 static HTAB *blocked_jobs = NULL;
 static RaftTime last_retry_at = 0;	/* the latest retry_at in blocked_jobs */
 
-/* The highest priority of the jobs that are left undone since raft_jobs_reset_waiting(). */
+/* The highest priority among the jobs that we have left undone since raft_jobs_reset_waiting(). */
 static RaftMaintaining undone = RAFT_MAINTAINING_NOTHING;
 
 /* The current attempt, which the timeout's handler watches. */
@@ -75,7 +75,7 @@ typedef struct Attempt
 	uint32		requests;		/* raft_group_maintenance_wanted() at its start */
 	int			doublings;		/* see wait_limit() */
 	int			preemptions;	/* from the job's Blocked */
-	int64		worked;			/* time spent on anything but the following */
+	int64		worked;			/* time spent on anything but waiting for locks and buffer pins */
 	int64		waited;			/* time spent waiting for locks and buffer pins */
 	bool		is_blocked;		/* "waited" has exceeded wait_limit() */
 } Attempt;
@@ -88,8 +88,8 @@ static volatile Attempt attempt;
  * Returns how long the current attempt may wait in all, given its wait event.  The more work a
  * cancel would waste, the longer that is.
  *
- * A job that waits for the current writers would never succeed if long ones overlap.  So its limit
- * doubles with each attempt, if it has no MVCC snapshot yet, and nothing else is to be done.
+ * A job that waits for the current writers would never succeed if long write transactions overlap.  So its
+ * limit doubles with each attempt, if it has no MVCC snapshot yet, and nothing else is to be done.
  */
 static int64
 wait_limit(uint32 event)
@@ -150,8 +150,8 @@ search_blocked(RaftJob job, HASHACTION action)
 }
 
 /*
- * Defers a job whose attempt was blocked.  Such jobs take turns, so that many of them occupy the
- * worker no more than a few.  The index of a constraint is too urgent for that.
+ * Defers a job whose attempt was blocked.  Blocked jobs take turns, so that many of them occupy the worker
+ * no more than a few would.  The index of a constraint is too urgent to wait for its turn.
  */
 static void
 defer(RaftJob job)
@@ -188,8 +188,9 @@ raft_jobs_reset_waiting(RaftGroup *group)
 }
 
 /*
- * Waits while a Raft snapshot is being installed, and then makes the next one wait; a
- * RaftMaintenanceStep.  The lock belongs to the session, because a job can have several transactions.
+ * Waits while a Raft snapshot is being installed, and then takes a lock that makes the next installation
+ * wait.  This is a RaftMaintenanceStep callback.  We use a session lock, because a job can have several
+ * transactions.
  */
 static void
 exclude_snapshots(const void *arg, const ErrorData *failure)
@@ -228,7 +229,7 @@ raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const 
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
 	QueryCancelPending = false;
 
-	/* Between its attempts, no job keeps VACUUM from removing rows. */
+	/* Between its attempts, a job must not prevent VACUUM from removing rows. */
 	raft_assert(!TransactionIdIsValid(MyProc->xid) && !TransactionIdIsValid(MyProc->xmin));
 	if (error == NULL || !raft_error_is_yield(error))
 	{

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * schedule.h
- *	  Keeps one job of the maintenance worker, an index build or a task, from holding up the others.
+ *	  Prevents one job of the maintenance worker, an index build or a task, from holding up the others.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,8 +19,8 @@ typedef struct RaftJob
 } RaftJob;
 
 /*
- * Tries a job once, by raft_maintenance_attempt() with the other arguments.  The job
- * ends with a query cancel if it is blocked for too long, or if one of higher priority waits.
+ * Tries a job once, by passing the other arguments to raft_maintenance_attempt().  We cancel the job if it
+ * is blocked for too long, or if a job of higher priority is waiting.
  */
 extern ErrorData *raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step,
 								   const void *arg, const ErrorData *failure);

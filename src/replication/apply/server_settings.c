@@ -3,10 +3,10 @@
  * server_settings.c
  *	  The settings that raft_alter_system() gives to all servers.
  *
- * The function only writes a row of the replicated table raft.settings, with a new random id.  On
- * each server, the leader's included, the applier then executes ALTER SYSTEM once for that id.  So
- * a later ALTER SYSTEM on one server stays in force, as does a file that an administrator has
- * edited to get the server started.  A reset keeps its row, for the members that are away.
+ * raft_alter_system() only writes a row of the replicated table raft.settings, with a new random id.  On
+ * each server, the leader's included, the applier then executes ALTER SYSTEM once for that id.  So a later
+ * ALTER SYSTEM on one server stays in force, as does a file that an administrator has edited to get the
+ * server started.  A reset keeps its row, so that members that are down still learn of it.
  *
  * The ids that a server has executed are listed in postgresql.auto.conf itself, as the value of
  * raft_pg.applied_settings.  A table could not describe that file: a base backup has an older file
@@ -170,7 +170,8 @@ check_value(const char *name, const char *value)
 
 /*
  * Returns true for the reset of a built-in setting that this version of PostgreSQL does not have.  There is
- * nothing to remove from the file then, but the row of an earlier version must be able to go.
+ * nothing to remove from the file then, but it must be possible to reset a setting that was made under an
+ * earlier version.
  */
 static bool
 resets_unknown(const char *name, const char *value)
@@ -180,7 +181,10 @@ resets_unknown(const char *name, const char *value)
 
 /* --- in the caller's session --- */
 
-/* The lock makes concurrent callers take turns, since CatalogTupleUpdate() cannot retry. */
+/*
+ * We lock the table to serialize concurrent callers, since CatalogTupleUpdate() cannot retry after a
+ * concurrent update.
+ */
 void
 raft_server_setting_store(const char *name, const char *value)
 {
@@ -206,9 +210,9 @@ raft_server_setting_store(const char *name, const char *value)
 /* --- in the applier --- */
 
 /*
- * Returns the rows of raft.settings, in the current memory context.  A server takes its settings
- * only from the group that governs its roles, so there are none if that is another group.  If it is
- * still undecided, the first setting decides it, as the first role would.
+ * Returns the rows of raft.settings, in the current memory context.  A server takes its settings only from
+ * the group that governs its roles, so there are none if that is another group.  If no group governs them
+ * yet, the first setting makes this group the governing one, as the first role would.
  */
 static List *
 read_rows(void)
@@ -253,7 +257,7 @@ read_applied_ids(void)
 }
 
 /*
- * Executes ALTER SYSTEM for the row "arg"; a step for raft_maintenance_attempt().
+ * Executes ALTER SYSTEM for the row "arg".  This is a RaftMaintenanceStep callback.
  *
  * The value is already written as in a configuration file.  flatten_set_variable_args() would quote
  * a string as one element of a list, but it copies the text of a Float unchanged.

@@ -23,7 +23,10 @@ extern void raft_server_setting_store(const char *name, const char *value);
  */
 extern void raft_server_settings_apply(RaftGroup *group);
 
-/* Does the same on a witness, which has no applier, with the leader's raft.witness_settings(). */
+/*
+ * Like raft_server_settings_apply(), but for a witness, which has no applier.  The rows are the leader's
+ * result of raft.witness_settings().
+ */
 extern void raft_server_settings_take(const RaftAnswer *answer);
 
 #endif							/* RAFT_SERVER_SETTINGS_H */

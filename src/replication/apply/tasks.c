@@ -9,9 +9,9 @@
  * what it has maintained (commit/repeated_maintenance.c), and the applier stores these tasks in
  * raft.maintenance.  No task changes a row, so the applier does not wait for any.
  *
- * A task is canceled if it blocks the applier or other jobs (schedule.c), and is tried again later.
- * After another error, VACUUM and ANALYZE are given up.  REINDEX is retried until it succeeds, and
- * raft_check() shows its error meanwhile.
+ * A task is canceled if it blocks the applier or other jobs (schedule.c), and is tried again later.  After
+ * another error, VACUUM and ANALYZE are given up.  REINDEX is retried until it succeeds, and raft_check()
+ * shows its error until then.
  *
  *-------------------------------------------------------------------------
  */
@@ -292,7 +292,7 @@ attempt_task(RaftGroup *group, const RaftTask *task, RaftMaintenanceStep step, c
 
 	pgstat_report_activity(STATE_RUNNING, raft_task_name(task->kind));
 	raft_yield_like_autovacuum(task->kind < RAFT_TASK_REINDEX);
-	DefaultXactReadOnly = true; /* keeps users' functions from writing, even by setval() */
+	DefaultXactReadOnly = true; /* prevents users' functions from writing, even by setval() */
 	error = raft_job_attempt(group, JOB_OF(task), step, arg, NULL);
 	DefaultXactReadOnly = false;
 	raft_yield_like_autovacuum(false);
@@ -337,8 +337,9 @@ execute_batch(const void *tasks, const ErrorData *unused)
  * Vacuums the tables of the tasks from number "first" on in one statement, if they are many.  Returns how
  * many tasks it has considered, and sets *is_done if these are now done.
  *
- * An error does not tell us which table is to blame, so the caller then tries the tasks one by one.  As a
- * job, the batch has no object, or a blocked batch would defer an innocent table.
+ * An error does not tell us which table is to blame, so the caller then tries the tasks one by one.  The
+ * batch's RaftJob names no table, because a blocked batch would otherwise defer a table that is not to
+ * blame.
  */
 static int
 try_batch(RaftGroup *group, const List *tasks, int first, bool *is_done)
@@ -368,8 +369,8 @@ try_batch(RaftGroup *group, const List *tasks, int first, bool *is_done)
 /*
  * Returns the tasks (RaftTask) to do now, and sets *has_failed if others wait for "retry_at".
  *
- * The rebuild of an unbuilt index waits until the builder has finished it.  A refreshed version
- * claims that a collation's indexes have been rebuilt, so that waits for all rebuilds.
+ * The rebuild of an unbuilt index waits until the builder has finished it.  Refreshing a collation's
+ * version claims that its indexes have been rebuilt, so that task waits for all rebuilds.
  */
 static List *
 due_tasks(bool *has_failed)

@@ -3,10 +3,10 @@
  * builtin_functions.c
  *	  Replaces built-in functions, for transaction ids, for logical decoding and for a standby's state.
  *
- * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the
- * ids that users see do not go back after a failover (xids.h).  That of
- * pg_get_publication_tables() hides the extension's tables.  Those of pg_is_in_recovery() and the
- * like are in src/standby, and those for replication slots and messages in src/logical.
+ * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the ids that
+ * users see do not go back after a failover (xids.h).  The replacement of pg_get_publication_tables() hides
+ * the extension's tables.  The replacements of pg_is_in_recovery() and the like are in src/standby, and
+ * those for replication slots and messages in src/logical.
  *
  * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -255,8 +255,8 @@ rename_standbys(Query *query)
 }
 
 /*
- * Passes some columns of the view pg_replication_slots through raft.slot_column(), in the way and
- * for the reason of rename_standbys().  The slot's name is the first column.
+ * Passes some columns of the view pg_replication_slots through raft.slot_column(), in the same way as
+ * rename_standbys() does, and for the same reason.  The slot's name is the first column.
  */
 static void
 translate_slots(Query *query)
@@ -320,7 +320,7 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 		call->funcid = find_function(replacements[i].name);
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 
-			/* Before PostgreSQL 17, the originals lack the arguments "flush" and "failover". */
+			/* Before PostgreSQL 17, the originals do not have the arguments "flush" and "failover". */
 			call->args = lappend(call->args, makeBoolConst(false, false));
 		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
 			rename_standbys(request->root->parse);
@@ -364,10 +364,9 @@ raft_sql_current_xact_id_if_assigned(PG_FUNCTION_ARGS)
  * Replaces pg_current_snapshot().  Adds to the snapshot's xids the offset that keeps ids from
  * going back after a failover.
  *
- * Running transactions whose resulting ids are below "floor", the bound on the ids of earlier
- * leaders, are shown as completed.  The write fence keeps these transactions from committing
- * replicated rows, and in such rows the same ids stand for committed transactions of earlier
- * leaders.
+ * Running transactions whose resulting ids are below "floor", the bound on the ids of earlier leaders, are
+ * shown as completed.  The write fence prevents these transactions from committing replicated rows, and in
+ * such rows the same ids stand for committed transactions of earlier leaders.
  */
 Datum
 raft_sql_current_snapshot(PG_FUNCTION_ARGS)

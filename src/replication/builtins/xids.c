@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * xids.c
- *	  Keeps the transaction ids that SQL sees from going back when another node becomes the leader.
+ *	  Prevents the transaction ids that SQL sees from going back when another node becomes the leader.
  *
  * Applications such as PgQ store pg_current_xact_id() and pg_current_snapshot() in rows, and rely
  * on later transactions having higher ids.  So each entry carries the leader's next id, which is

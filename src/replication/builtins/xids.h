@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * xids.h
- *	  Keeps the transaction ids that SQL sees from going back when another node becomes the leader.
+ *	  Prevents the transaction ids that SQL sees from going back when another node becomes the leader.
  *
  * A "visible id" is a 64-bit transaction id as pg_current_xact_id() returns it in the replicated
  * database: the server's own full xid, plus RaftApplied.xid_epochs times 2^32.

@@ -7,9 +7,9 @@
  * objects of this node may have to be dropped beforehand.  Each row to delete must exist here with
  * the same values in its replicated columns, so a node whose catalogs have diverged gets an error.
  *
- * The steps of streamed DDL (steps.c) are stored in the same way, one after the other.  Readers
- * see neither them nor the rows that follow, so the leader's locks are taken only for the last
- * part, which COMMIT has sent.  Indexes are built after that, too.
+ * The steps of streamed DDL (steps.c) are stored in the same way, one after the other.  Readers see neither
+ * these steps nor the rows that follow, so the leader's locks are taken only for the last part, which
+ * COMMIT has sent.  Indexes are built after that, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -143,8 +143,8 @@ compare_locks(const ListCell *a, const ListCell *b)
 }
 
 /*
- * Returns true if a relation must be locked.  That is not so if it does not exist here yet, since
- * no other session can be using it, nor for a temporary relation that happens to have this OID.
+ * Returns true if a relation must be locked.  We need no lock if the relation does not exist here yet,
+ * since no other session can be using it, nor if a temporary relation happens to have this OID.
  */
 static bool
 needs_lock(Oid relation)
@@ -153,9 +153,9 @@ needs_lock(Oid relation)
 }
 
 /*
- * Applies a RAFT_CATALOG_WEAK_LOCK record, which keeps VACUUM, ANALYZE and index builds away from a
- * relation.  Waiting for this lock holds up no reader or writer, so even the parallel applier waits
- * without a limit.  ProcSleep() cancels autovacuum after deadlock_timeout, which we shorten.
+ * Applies a RAFT_CATALOG_WEAK_LOCK record, which blocks VACUUM, ANALYZE and index builds on a relation.
+ * Waiting for this lock holds up no reader or writer, so even the parallel applier waits without a limit.
+ * ProcSleep() cancels autovacuum after deadlock_timeout, which we shorten.
  */
 static void
 take_weak_lock(RaftCatalogApply *state, Oid relation)
@@ -200,11 +200,11 @@ add_lock(RaftCatalogApply *state, Oid relation, uint32 mode)
  * Examines a catalog row that is to be inserted, and adds to state->locks an AccessExclusiveLock
  * that the leader did not necessarily hold, in three cases.
  *
- * If the row is the pg_index row of an existing index and says that the index is invalid, we lock
- * the index's table.  If it begins a concurrent detach of a partition, we lock the parent table.
- * In these two cases the leader waits for running queries instead, as DDL with CONCURRENTLY does.
- * Finally, if a pg_class row gives a relation another file, we lock that relation, so that no
- * query uses the old file while it is dropped or handed over.
+ * If the row is the pg_index row of an existing index and says that the index is invalid, we lock the
+ * index's table.  If it begins a concurrent detach of a partition, we lock the parent table.  In these two
+ * cases the leader waits for running queries instead, as DDL with CONCURRENTLY does.  Finally, if a
+ * pg_class row gives a relation another file, we lock that relation, so that no query uses the old file
+ * while it is dropped or given to another relation.
  */
 static void
 add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
@@ -231,10 +231,10 @@ acquire(void *arg)
 }
 
 /*
- * Takes the relation locks that the entry lists, and those that add_lock_for_row() derives from
- * its new catalog rows.  They are taken in the order in which queries take theirs, so that the
- * applier seldom deadlocks with a query.  If it does after streamed DDL, it gives up only these
- * locks, and keeps the work that it has done.
+ * Takes the relation locks that the entry lists, and those that add_lock_for_row() derives from its new
+ * catalog rows.  They are taken in the order in which queries take theirs, so that the applier seldom
+ * deadlocks with a query.  If it does deadlock after streamed DDL, we give up only these locks, and keep
+ * the work that we have done.
  */
 static void
 take_locks(RaftCatalogApply *state)
@@ -260,11 +260,11 @@ take_locks(RaftCatalogApply *state)
  * Drops the temporary schemas of this node in which an object conflicts with the entry's catalog
  * rows, and terminates their sessions.
  *
- * A temporary object conflicts if it has the OID of a new object, or if it depends on an object
- * that is dropped or on a relation whose columns change.  If such a dependent object had existed
- * on the leader, the DDL would have dropped or altered it, too.  Dependent objects are spared while
- * the transaction may still roll back.  More of them can be created until we have the leader's
- * locks, so the changes of earlier steps count again each time.
+ * A temporary object conflicts if it has the OID of a new object, or if it depends on an object that is
+ * dropped or on a relation whose columns change.  If such a dependent object had existed on the leader, the
+ * DDL would have dropped or altered it, too.  Dependent objects are spared while the transaction may still
+ * roll back.  Sessions can create more of them until we have the leader's locks, so each time we also check
+ * the changes of earlier steps again.
  */
 static void
 evict_temporary(RaftCatalogApply *state)

@@ -3,12 +3,12 @@
  * capture.c
  *	  Puts the catalog rows that a transaction has written into its log entry.
  *
- * We look for these rows at the commit.  Other nodes then go from the catalogs before the
- * transaction to those after it in one step, and get the write set under the final table
- * definitions.  We take no lock to serialize concurrent DDL: PostgreSQL's own locks keep two
- * transactions from writing the same catalog row.
+ * We look for these rows at the commit.  Other nodes then go from the catalogs before the transaction to
+ * those after it in one step, and get the write set under the final table definitions.  We take no lock to
+ * serialize concurrent DDL: PostgreSQL's own locks prevent two transactions from writing the same catalog
+ * row.
  *
- * A transaction whose rows are streamed gets there in several steps instead: see steps.c.
+ * A transaction whose rows are streamed sends its catalog changes in several steps instead: see steps.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -453,8 +453,8 @@ raft_catalog_encode_locks(RaftStream *stream, const RaftChanges *changes)
 /*
  * Appends a segment that describes the roles to which new rows of pg_shdepend refer, but only those roles
  * that are not replicated and so may exist on this server alone.  A node that does not have such a role
- * creates a "placeholder role": a role of the same name that cannot log in.  Appends nothing if there are
- * no such roles.
+ * creates a placeholder role, that is, a role of the same name that cannot log in.  Appends nothing if
+ * there are no such roles.
  */
 static void
 send_placeholder_roles(StringInfo out, const RaftChanges *changes)
@@ -511,8 +511,8 @@ send_rows(Output *output, const RaftChanges *changes, bool are_new)
 }
 
 /*
- * Appends any placeholder roles for roles, and then the old rows, the new rows and the end record.  Returns
- * the last segment, which the caller must end.  Detoasting needs an active snapshot.
+ * Appends the segment of send_placeholder_roles(), if any, and then the old rows, the new rows and the end
+ * record.  Returns the last segment, which the caller must end.  Detoasting needs an active snapshot.
  */
 static Output
 send_changes(RaftStream *stream, const RaftChanges *changes)

@@ -92,7 +92,7 @@ extern HeapTuple raft_row_replace(const RaftCatalog *catalog, HeapTuple row, int
  */
 extern List *raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot);
 
-/* Is like raft_catalog_find(), but stops after "limit" rows. */
+/* Like raft_catalog_find(), but stops after "limit" rows. */
 extern List *raft_catalog_find_first(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot, int limit);
 
 /*

@@ -83,11 +83,11 @@ refuse_dependency(Search *search, const ObjectAddress *object, const ObjectAddre
  * Refuses a new row of pg_depend that links a permanent and a temporary object in a way that
  * cannot be replicated.
  *
- * In general, an object that depends on a temporary object counts as temporary itself, and simply
- * stays on this node.  But that does not work for a part of a permanent table or type, such as a
- * column, a default or a trigger, because that part would exist on this node only.  Nor does it
- * work for an internal part of any object: at the end of the session, findDependentObjects() would
- * drop the whole object together with the part.
+ * In general, an object that depends on a temporary object is considered temporary itself, and simply stays
+ * on this node.  But that does not work for a part of a permanent table or type, such as a column, a
+ * default or a trigger, because that part would exist on this node only.  Nor does it work for an internal
+ * part of any object: at the end of the session, findDependentObjects() would drop the whole object
+ * together with the part.
  */
 static void
 check_dependency(Search *search, Form_pg_depend row)
@@ -228,9 +228,9 @@ visit(HeapTuple row, bool is_new, void *arg)
  * value for the group.  The two differ for an unbuilt index, which is valid for the group but not
  * yet built on this node.
  *
- * Also calls raft_creator_record() for each existing index that has become valid, to record the
- * settings with which other nodes will build it.  An unbuilt index that this transaction has
- * rebuilt ceases to count as unbuilt.
+ * Also calls raft_creator_record() for each existing index that has become valid, to record the settings
+ * with which other nodes will build it.  An unbuilt index that this transaction has rebuilt is no longer
+ * unbuilt.
  */
 static void
 use_validity_for_group(Search *search)
@@ -281,7 +281,10 @@ bucket_of(HTAB *buckets, const RaftChange *change)
 	bool		found;
 	Bucket	   *bucket;
 
-	/* The checksum leaves out roles, so all grantees of an object would share a bucket. */
+	/*
+	 * For pg_shdepend, also hash the role.  The checksum leaves out roles, so all grantees of an object
+	 * would otherwise share a bucket.
+	 */
 	if (change->catalog->oid == SharedDependRelationId)
 		checksum += RAFT_FORM(pg_shdepend, change->row)->refobjid;
 	bucket = hash_search(buckets, &checksum, HASH_ENTER, &found);

@@ -76,8 +76,8 @@ extern void raft_catalog_xact_event(XactEvent event);
 extern const RaftChanges *raft_catalog_changes(void);
 
 /*
- * Makes the committing transaction count as DDL, even if it has no net effect on the catalogs.  In
- * that case, raft_catalog_changes() returns an empty set of changes from now on.
+ * Makes us treat the committing transaction as DDL, even if it has no net effect on the catalogs.  In that
+ * case, raft_catalog_changes() returns an empty set of changes from now on.
  */
 extern void raft_catalog_assume_changed(void);
 
@@ -97,7 +97,7 @@ extern bool raft_catalog_is_changed(void);
 extern bool raft_catalog_needs_entry(void);
 
 /*
- * Raises the ERROR now that the commit would raise for a change of permanent objects, because of
+ * Raises, already now, the ERROR that the commit would raise for a change of permanent objects because of
  * raft_pg.local_writes or an upgrade.  This is for statements whose effects cannot be rolled back.
  */
 extern void raft_catalog_check_ddl(void);

@@ -346,7 +346,10 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 		return;
 	if (whole != NULL && !OidIsValid(whole->file_source))
 	{
-		/* Have a function's index built last, so that its table can go first (table_order.c). */
+		/*
+		 * Mark the index as rebuilt, so that other nodes build it last and can store its table's rows first
+		 * (table_order.c).
+		 */
 		change->is_rebuilt = NEW_FORM(change)->relkind == RELKIND_INDEX && is_sent_whole(whole) &&
 			must_rebuild(change->oid);
 		return;
@@ -363,11 +366,10 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 }
 
 /*
- * If the relation's current file existed before the transaction, as its own file or as that of
- * another relation, sets change->file_source to the OID of the relation that had the file then.  Other
- * nodes will hand over their file in the same way.  The exception is a file that has changed hands
- * while the transaction wrote rows to both relations; then change->file_source stays invalid, and all
- * rows are sent.
+ * If the relation's current file existed before the transaction, as its own file or as that of another
+ * relation, sets change->file_source to the OID of the relation that had the file then.  Other nodes will
+ * pass on their file in the same way.  The exception is a file that has changed hands while the transaction
+ * wrote rows to both relations; then change->file_source stays invalid, and all rows are sent.
  *
  * If the relation's TOAST table has a RaftFileChange, also stores the relation's OID in its field
  * "table".
@@ -687,7 +689,7 @@ raft_files_need_contents(List *relations, bool sends)
 	return found;
 }
 
-/* A rewrite is not listed: other nodes must keep the old rows until they have stored the new ones. */
+/* We do not list a rewritten table: other nodes must keep its old rows until they have stored the new ones. */
 StringInfo
 raft_files_old_tables(List *relations)
 {

@@ -12,8 +12,8 @@
 #include "replication/catalog/rows.h"
 
 /*
- * Sets change->old_acl and change->role_key, which the functions below need.  "before" shows the
- * catalogs as other nodes have them.  Raises ERROR 54000 if an ACL has grown too large for them.
+ * Sets change->old_acl and change->role_key, which the functions below need.  "before" shows the catalogs
+ * as other nodes have them.  Raises ERROR 54000 if an ACL has grown too large to be stored on those nodes.
  */
 extern void raft_privileges_look_back(RaftChange *change, Snapshot before);
 
@@ -24,18 +24,25 @@ extern void raft_privileges_look_back(RaftChange *change, Snapshot before);
 extern HeapTuple raft_acl_omit_kept(const RaftChange *change, StringInfo kept);
 
 /*
- * Reads such a record, and puts the omitted items back into the received row, from this node's old
- * version of that row.  Raises ERROR 55R02 if that is missing, or has other privileges.
+ * Reads a RAFT_CATALOG_KEPT_ITEMS record, and puts the omitted items back into the received row, from this
+ * node's old version of that row.  Raises ERROR 55R02 if the old version is missing, or has other
+ * privileges.
  */
 extern void raft_acl_restore_kept(RaftRow *row, StringInfo in);
 
 /* Returns the deleted rows of pg_shdepend, as a List of RaftChange for each dependent object. */
 extern List *raft_shdepend_deletions(const RaftChanges *changes);
 
-/* Appends the data of the RAFT_CATALOG_DEPENDENT record for one of these Lists. */
+/*
+ * Appends the data of the RAFT_CATALOG_DEPENDENT record for one of the Lists that raft_shdepend_deletions()
+ * returns.
+ */
 extern void raft_shdepend_send_deletions(StringInfo out, const List *deletions);
 
-/* Reads such a record, and deletes the rows.  Raises ERROR 55R02 if one is missing. */
+/*
+ * Reads a RAFT_CATALOG_DEPENDENT record, and deletes its rows from pg_shdepend.  Raises ERROR 55R02 if one
+ * is missing.
+ */
 extern void raft_shdepend_apply_deletions(StringInfo in);
 
 #endif							/* RAFT_CATALOG_PRIVILEGES_H */

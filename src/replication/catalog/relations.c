@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * relations.c
- *	  Creates, hands over and drops the files of the relations whose catalog rows store.c replaces,
- *	  and builds their indexes.
+ *	  Creates, reassigns and drops the files of the relations whose catalog rows store.c replaces, and
+ *	  builds their indexes.
  *
  * Each node has its own files, so relfilenode in a received row of pg_class is not a file number.
  * It is the OID of the relation (itself or another) whose old file the relation gets, or 0 for a
@@ -504,10 +504,10 @@ build_directly(Relation table, const Change *change)
 }
 
 /*
- * Returns true if an index is to be built now: it is valid for the group but incomplete on this node.
- * That is not so if an index outside pg_toast has become valid meanwhile, or if a later step of
- * streamed DDL has dropped the index.  raft_relations_build_early() takes only indexes without
- * expressions or the like, whose table has got an empty file.
+ * Returns true if an index is to be built now: it is valid for the group but incomplete on this node.  That
+ * is not so if an index outside pg_toast has become valid in the meantime, or if a later step of streamed
+ * DDL has dropped the index.  raft_relations_build_early() takes only indexes without expressions or the
+ * like, whose table has got an empty file.
  */
 static bool
 is_due(RaftRelations *relations, const Change *change)
@@ -587,8 +587,9 @@ build(RaftRelations *relations, Change *change)
  * Fills the new files of the indexes that are due, from relations->next on.  Runs in a subtransaction;
  * "arg" is the RaftRelations.
  *
- * The snapshot worker must not keep the locks, which raft_locks_release_early() could not release.  Nothing
- * but that worker changes the table before build() locks it again.
+ * The snapshot worker must not keep the locks that it takes here, because raft_locks_release_early() could
+ * not release them later.  That is safe, since nothing but that worker changes the table before build()
+ * locks it again.
  */
 static void
 fill_ahead(void *arg)
@@ -718,7 +719,7 @@ prepare_index(RaftRelations *relations, Change *change)
 	if (change->ends_unbuilt)
 		raft_unbuilt_end(change->oid);
 
-	/* A file that awaits its rebuild can pass to a new index, as in ALTER COLUMN TYPE. */
+	/* A file that is waiting to be rebuilt can pass to a new index, as in ALTER COLUMN TYPE. */
 	if (OidIsValid(change->file_source) && change->file_source != change->oid &&
 		(raft_task_exists(RAFT_TASK_REINDEX, change->file_source, false) ||
 		 raft_task_exists(RAFT_TASK_REINDEX, change->file_source, true)))

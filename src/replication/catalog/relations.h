@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * relations.h
- *	  Creates, hands over and drops the files of the relations whose catalog rows store.c replaces,
- *	  and builds their indexes.
+ *	  Creates, reassigns and drops the files of the relations whose catalog rows store.c replaces, and
+ *	  builds their indexes.
  *
  *-------------------------------------------------------------------------
  */
@@ -81,8 +81,9 @@ extern void raft_relations_prepare(RaftRelations *relations);
 extern void raft_relations_build_indexes(RaftRelations *relations);
 
 /*
- * Does the same for only the plain indexes of tables that have got an empty file.  That is safe at
- * any point of the write set: such a table has no old rows that might violate a new index.
+ * Like raft_relations_build_indexes(), but builds only the plain indexes of tables that have got an empty
+ * file.  That is safe at any point of the write set: such a table has no old rows that might violate a new
+ * index.
  */
 extern void raft_relations_build_early(RaftRelations *relations);
 

@@ -31,9 +31,9 @@
 #include "utils/snapmgr.h"
 
 /*
- * Each search reads all catalog tuples that the transaction has written.  To bound that cost if it
- * alternates between DDL and rows, raft_steps_send() declines one more call before each search
- * whenever it has made this many searches.
+ * Each search reads all catalog tuples that the transaction has written.  That gets expensive if the
+ * transaction alternates between DDL and rows.  So raft_steps_send() skips some calls before each search,
+ * and skips one more after each SEARCHES_PER_DELAY searches.
  */
 #define SEARCHES_PER_DELAY	16
 
@@ -142,7 +142,10 @@ locked_relations(void)
 	return relations;
 }
 
-/* Keeps all data of a step, unless it grows too large for a segment; a RaftStream's drain callback. */
+/*
+ * The drain callback of a step's RaftStream.  We keep all data in the buffer, unless the step grows too
+ * large for a segment.
+ */
 static void
 keep(RaftStream *stream)
 {
@@ -178,9 +181,9 @@ raft_steps_are_due(void)
 }
 
 /*
- * Roles are sent by key.  DROP ROLE shall not wait for the whole transaction, so we lock the names
- * only for a moment, and raft_steps_are_outdated() detects a later change.  We do not wait for that
- * lock: the client's statement must not fail with a lock timeout for the sake of streaming.
+ * A step refers to roles by their keys.  DROP ROLE should not wait for the whole transaction, so we lock
+ * the names only for a moment, and raft_steps_are_outdated() detects a later change.  We do not wait for
+ * that lock: the client's statement must not fail with a lock timeout for the sake of streaming.
  */
 bool
 raft_steps_send(StringInfo out)

@@ -111,7 +111,7 @@ struct RaftStore
 	List	   *statistics;		/* OIDs of the statistics objects whose pg_statistic_ext rows were
 								 * deleted */
 	List	   *subscriptions;	/* OIDs in the changed rows of pg_subscription */
-	List	   *synchronizing;	/* OIDs of the subscriptions in those of pg_subscription_rel */
+	List	   *synchronizing;	/* OIDs of the subscriptions in the changed rows of pg_subscription_rel */
 	bool		has_login_trigger;	/* true if a login event trigger was inserted, so that
 									 * pg_database.dathasloginevt must be set */
 };
@@ -131,9 +131,10 @@ raft_store_begin(bool is_unrelated, void (*after_relation) (Oid))
 }
 
 /*
- * AddRelcacheInvalidationMessage() compares each message with all earlier ones of the command, until it
- * finds one for the same relation or for all.  RelationCacheInvalidate() passes over relations that have
- * got a file in this transaction, so these need messages of their own.
+ * We invalidate all relations at once, because AddRelcacheInvalidationMessage() compares each message with
+ * all earlier ones of the command, until it finds one for the same relation or for all.
+ * RelationCacheInvalidate() skips relations that have got a file in this transaction, so those still need
+ * messages of their own.
  */
 void
 raft_store_expect_many_rows(void)
@@ -592,7 +593,7 @@ raft_store_end(RaftStore *store)
 	if (store->has_login_trigger)
 	{
 		/*
-		 * This lock keeps EventTriggerOnLogin() from clearing dathasloginevt again before our new
+		 * This lock prevents EventTriggerOnLogin() from clearing dathasloginevt again before our new
 		 * trigger is visible to it.
 		 */
 		LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, AccessExclusiveLock);

@@ -38,8 +38,8 @@ typedef struct RaftStore RaftStore;
 extern RaftStore *raft_store_begin(bool is_unrelated, void (*after_relation) (Oid));
 
 /*
- * Keeps the cost of cache invalidation from growing with the square of the number of relations, by
- * invalidating all of them.  Call this right after raft_store_begin(), if thousands of rows may follow.
+ * Prevents the cost of cache invalidation from growing with the square of the number of relations, by
+ * invalidating all relations.  Call this right after raft_store_begin(), if thousands of rows may follow.
  */
 extern void raft_store_expect_many_rows(void);
 

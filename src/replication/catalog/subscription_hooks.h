@@ -16,30 +16,39 @@
 typedef struct RaftSubscriptionHooks
 {
 	/*
-	 * Another node's catalog rows for this subscription have been stored.  "only_tables" says that
-	 * they were rows of pg_subscription_rel.
+	 * Called after another node's catalog rows for this subscription have been stored.  "only_tables" says
+	 * that they were rows of pg_subscription_rel.
 	 */
 	void		(*stored) (Oid subscription, bool only_tables);
 
-	/* The applier is about to lift the write fence. */
+	/* Called when the applier is about to lift the write fence. */
 	void		(*lead) (void);
 
-	/* raft_start() is about to adopt this database.  Raises an ERROR if a subscription forbids it. */
+	/*
+	 * Called when raft_start() is about to adopt this database.  Raises an ERROR if a subscription forbids
+	 * it.
+	 */
 	void		(*check_adoption) (void);
 
-	/* The adopter is about to switch commits to the log. */
+	/* Called when the adopter worker is about to switch commits to the log. */
 	void		(*adopt) (void);
 
-	/* raft_leave() is about to drop the extension.  "is_last": the group had no other member. */
+	/*
+	 * Called when raft_leave() is about to drop the extension.  "is_last" is true if the group had no other
+	 * member.
+	 */
 	void		(*leave) (bool is_last);
 
-	/* This server's copy of a database, which is not the current one, is about to be dropped. */
+	/* Called when this server's copy of a database, which is not the current one, is about to be dropped. */
 	void		(*drop_database) (Oid database);
 
-	/* A session commits with a replication origin.  Appends the RAFT_SEGMENT_ORIGIN to its entry. */
+	/* Called when a session commits with a replication origin.  Appends the RAFT_SEGMENT_ORIGIN to its entry. */
 	void		(*encode_origin) (StringInfo out);
 
-	/* The applier is about to commit the entry that has this RAFT_SEGMENT_ORIGIN, and no other. */
+	/*
+	 * Called when the applier is about to commit the entry that has this RAFT_SEGMENT_ORIGIN, in a
+	 * transaction that has no other entry.
+	 */
 	void		(*apply_origin) (const RaftSegment *segment);
 } RaftSubscriptionHooks;
 

@@ -46,7 +46,10 @@ is_valid_member(const RaftMemberInfo *member, RaftNodeId previous)
 		member->conninfo_size <= RAFT_MAX_CONNINFO;
 }
 
-/* Returns true if some member may lead. A configuration needs a voter that is not a witness. */
+/*
+ * Returns true if a member with these flags may lead.  A witness cannot, so a configuration needs a voter that is
+ * not a witness.
+ */
 static bool
 may_lead(uint8_t flags)
 {

@@ -125,7 +125,8 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 	slot = (int) (group - raft_shared->groups);
 	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
 	raft_crashloop_enter(database);
-	if (kind != RAFT_WORKER_RECONCILER) /* its messages are about other databases */
+	if (kind != RAFT_WORKER_RECONCILER) /* the reconciler's messages are about other databases, so we do not add
+										 * this one's name */
 		raft_server_log_attach(group);
 	ConditionVariableBroadcast(&group->state_cv);
 	return group;
@@ -174,7 +175,7 @@ raft_group_wake(RaftGroup *group, RaftWorkerKind kind)
 {
 	Latch	   *latch;
 
-	/* the latch is in PGPROC, so it stays valid even if its owner exits meanwhile */
+	/* the latch is in PGPROC, so it stays valid even if its owner exits before we set it */
 	SpinLockAcquire(&group->mutex);
 	latch = group->worker_latch[kind];
 	group->worker_woken[kind] = true;

@@ -35,8 +35,8 @@ extern void raft_compaction_done(RaftGroup *group, uint32 request);
 /* --- transfer of leadership, to a member or RAFT_ANY_SUCCESSOR --- */
 
 /*
- * Asks the node worker to hand over its leadership to "successor", a node id or RAFT_ANY_SUCCESSOR,
- * and does not wait.  "reason" is for raft_history.  Returns false if a request is pending already.
+ * Asks the node worker to transfer the leadership to "successor", a node id or RAFT_ANY_SUCCESSOR, and does not
+ * wait.  "reason" is for raft_history.  Returns false if a request is pending already.
  */
 extern bool raft_transfer_request(RaftGroup *group, uint32 successor, const char *reason);
 
@@ -52,7 +52,10 @@ extern uint32 raft_transfer_wanted(RaftGroup *group);
  */
 extern void raft_transfer_end(RaftGroup *group, uint32 successor);
 
-/* Returns since when a transfer of this group has waited for its successor's indexes, or 0 if none does. */
+/*
+ * Returns since when a transfer of this group's leadership has been waiting for the successor to build its
+ * indexes, or 0 if no transfer is.
+ */
 extern TimestampTz raft_transfer_awaits_builds_since(RaftGroup *group);
 
 /* --- the drain that precedes a transfer; drain.c describes these functions --- */

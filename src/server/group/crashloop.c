@@ -53,7 +53,7 @@
 
 /*
  * Records that a database's group was started, and that its node worker has neither exited without
- * a crash nor run for long since.  If the server crashes meanwhile, the start may be the cause.
+ * a crash nor run for long since.  If the server crashes while the record exists, the start may be the cause.
  */
 typedef struct StartNote
 {

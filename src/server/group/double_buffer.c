@@ -76,8 +76,7 @@ raft_published_version(RaftPublished *block)
 }
 
 /*
- * Copies the newest completed version.  Returns false if the writer may have overwritten it
- * meanwhile.
+ * Copies the newest completed version.  Returns false if the writer may have overwritten it during the copy.
  */
 static bool
 copy_newest(RaftPublished *block, void *data)

@@ -4,7 +4,7 @@
  *	  Lets the open transactions of clients finish before a planned change of leader.
  *
  * During such a drain, the node worker holds new transactions back before their first statement,
- * and hands over once no other transaction is open.  session/termination.c then closes the held
+ * and transfers the leadership once no other transaction is open.  session/termination.c then closes the held
  * sessions, which have executed nothing.
  *
  * Holding stops all clients, so it is done only while every open transaction is young.  While a
@@ -15,8 +15,9 @@
  * begin in all: its client may have to use another database before it can commit.
  *
  * A prepared transaction survives the transfer, but if its session is closed, a transaction manager
- * may take minutes to come back for it.  So it counts as open until its decision, and we never hold
- * that.  Only one that has already been undecided for raft_pg.drain_timeout is not waited for.
+ * may take minutes to come back for it.  So we treat it as open until its COMMIT PREPARED or ROLLBACK PREPARED,
+ * and never hold those statements back.  Only a transaction that has already been undecided for
+ * raft_pg.drain_timeout is not waited for.
  *
  * Each backend has an entry in shared memory that says since when it is in a transaction.  A
  * session writes its entry and then reads the drain's phase; the node worker writes the phase and
@@ -34,9 +35,8 @@
 #include "storage/lock.h"
 
 /*
- * A transaction counts as long from this age on.  While a long transaction is open, a drain lets
- * new transactions begin (until raft_pg.drain_timeout), so that sessions are normally blocked for
- * no longer than this.
+ * We consider a transaction long from this age on.  While a long transaction is open, a drain lets new
+ * transactions begin (until raft_pg.drain_timeout), so that sessions are normally blocked for no longer than this.
  */
 #define LONG_TRANSACTION_MS	400
 #define LOGIN_WAIT_MS		1000	/* the longest that raft_drain_await_login() delays a login */
@@ -50,18 +50,18 @@ typedef enum Phase
 	PHASE_HOLDING				/* new transactions are blocked until the drain ends */
 } Phase;
 
-/* An open or prepared transaction. */
+/* The entry in shared memory by which a drain knows of an open or prepared transaction. */
 typedef struct Entry
 {
 	char		padding[PG_CACHE_LINE_SIZE];	/* avoids false sharing between backends */
 	pg_atomic_uint64 since;		/* raft_now() when it began, or was prepared; 0 = none */
-	RaftGroup  *group;			/* of a backend's transaction; written before "since" */
+	RaftGroup  *group;			/* group of a backend's transaction; written before "since" */
 	uint32		gid_hash;		/* identifies a prepared transaction */
 } Entry;
 
 /*
- * The shared state of a group's drain, with entries for its prepared transactions.  A leader may take
- * over more of those than it could prepare, so there is at least one.
+ * The shared state of a group's drain, with entries for its prepared transactions.  A leader may take over
+ * prepared transactions even if max_prepared_transactions is 0, so there is at least one entry.
  */
 struct RaftDrain
 {
@@ -74,7 +74,7 @@ struct RaftDrain
 
 static Entry *backends;			/* array of MaxBackends entries in shared memory, for all groups */
 
-/* The "since" of a prepared transaction that an earlier leader has left. */
+/* The value of Entry.since for a prepared transaction that we have taken over from an earlier leader. */
 #define LONG_AGO	1
 
 /* The group in whose drain state this session has registered an open transaction; NULL = none. */
@@ -89,7 +89,7 @@ static RaftGroup *entered = NULL;
  */
 static bool was_awaited = false;
 static RaftTime last_since;		/* when that transaction began */
-static bool is_deciding;		/* the argument of raft_drain_enter() */
+static bool is_deciding;		/* true while we execute COMMIT PREPARED or ROLLBACK PREPARED */
 
 static Size
 shmem_size(void)
@@ -150,7 +150,10 @@ awaited_since(RaftGroup *group, int i)
 	return since;
 }
 
-/* Returns true if "group", which may be NULL, drains and waits for transaction i, which began by this time. */
+/*
+ * Returns true if "group", which may be NULL, is draining and waits for transaction i, and that transaction began
+ * no later than the given time.
+ */
 static bool
 awaits(RaftGroup *group, int i, RaftTime begun_by)
 {
@@ -178,9 +181,8 @@ others_await(RaftGroup *group, RaftTime begun_by)
 /* --- in a session --- */
 
 /*
- * Returns true if a drain keeps this session from beginning a transaction now.  A session that has
- * just ended a long transaction is held even in PHASE_WAITING, because its next transaction would
- * probably be long, too.
+ * Returns true if a drain forbids this session to begin a transaction now.  A session that has just ended a long
+ * transaction is held even in PHASE_WAITING, because its next transaction would probably be long, too.
  */
 static bool
 is_held(RaftGroup *group)
@@ -293,8 +295,8 @@ raft_drain_await_login(Oid database, bool is_superuser)
 /* --- prepared transactions --- */
 
 /*
- * Registers an undecided transaction.  A drain waits for it only if "is_new", which says that this
- * session has just prepared it.  Does nothing if all entries are in use.
+ * Registers a prepared transaction that is yet to be committed or rolled back.  A drain waits for it only if
+ * "is_new" is true, which says that this session has just prepared it.  Does nothing if all entries are in use.
  */
 void
 raft_drain_note_prepared(RaftGroup *group, const char *gid, bool is_new)
@@ -312,7 +314,10 @@ raft_drain_note_prepared(RaftGroup *group, const char *gid, bool is_new)
 	}
 }
 
-/* Registers the decision of a prepared transaction.  The caller must have the lock on its gid. */
+/*
+ * Records that a prepared transaction has been committed or rolled back.  The caller must have the lock on its
+ * gid.
+ */
 void
 raft_drain_note_decided(RaftGroup *group, const char *gid)
 {
@@ -357,11 +362,11 @@ set_phase(RaftGroup *group, Phase phase)
 }
 
 /*
- * Begins or continues the drain that started at "began".  Returns 0 if the node can hand over now.
- * Otherwise returns the time at which to call this again, unless a session wakes the node worker
- * earlier.  Each transaction gets the whole "timeout", in microseconds, from its own start or
- * from that of the drain, whichever is later.  So does each decision, but none is awaited for
- * more than twice that after the drain's start.
+ * Begins or continues the drain that started at "began".  Returns 0 if the node can transfer the leadership now.
+ * Otherwise returns the time at which to call this again, unless a session wakes the node worker earlier.  Each
+ * transaction gets the whole "timeout", in microseconds, from its own start or from that of the drain, whichever
+ * is later.  So does each prepared transaction, but none is awaited for more than twice that after the drain's
+ * start.
  */
 RaftTime
 raft_drain_advance(RaftGroup *group, RaftTime began, RaftTime now, RaftTime timeout)

@@ -14,9 +14,9 @@
 extern const char *raft_health_name(RaftHealth health);
 
 /*
- * Returns a palloc'd text that says, in a sentence for each peer that has data and a vote, what
- * keeps that peer from taking over.  The caller must pass the status of a node that is the leader.
- * Unless "only" is RAFT_ANY_SUCCESSOR, just that one peer is described.
+ * Returns a palloc'd text that says, in a sentence for each peer that has data and a vote, why that peer cannot
+ * take over.  The caller must pass the status of a node that is the leader.  Unless "only" is RAFT_ANY_SUCCESSOR,
+ * just that one peer is described.
  */
 extern char *raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status,
 									  RaftNodeId only);

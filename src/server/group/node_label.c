@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * node_label.c
- *	  The label by which a restarted server finds its groups, and what a login must know of them.
+ *	  The security label that marks a database as having a node, for the launcher and for logins.
  *
  * The label is a security label of the database, in the shared catalog pg_shseclabel.  The launcher
  * can read it without being connected to a database, DROP DATABASE removes it, and CREATE DATABASE
@@ -37,8 +37,8 @@
 #define LABEL_STOPPED	"stopped"
 
 /*
- * The label begins with this word instead if the database has no node yet, and its starter is to begin
- * a group with it.
+ * The label begins with this word instead if the database has no node yet, and the starter worker is to begin a
+ * group with it.
  */
 #define LABEL_ADOPT		"adopt"
 
@@ -64,7 +64,10 @@
  */
 #define LABEL_PREPARING	" preparing"
 
-/* The label contains this from raft_join() until the first snapshot, to keep clients out. */
+/*
+ * A database's security label contains this from raft_join() until the first Raft snapshot is installed, to keep
+ * clients out.
+ */
 #define LABEL_EMPTY		" empty"
 
 /* --- the label --- */
@@ -212,7 +215,7 @@ raft_database_begin_drop(Oid database)
 	int64		id = raft_database_label(database).id;
 
 	if (id == 0)
-		return;					/* raft_leave() has come first */
+		return;					/* raft_leave() has removed the label already */
 	raft_database_set_label(database, RAFT_DATABASE_DROPPING, id);
 	if (raft_database_has_label(database))
 		set_label(database, format_label(LABEL_STOPPED, database, false));
@@ -267,8 +270,9 @@ raft_database_label_is_current(Oid database)
 }
 
 /*
- * After pg_upgrade the label still has the old server's system identifier.  It counts all the same, since
- * the roles and data are the group's, but not while pg_upgrade is still restoring them.
+ * Returns true if the database's security label says that it has a node.  After pg_upgrade the label still has the
+ * old server's system identifier.  We accept it all the same, since the roles and data are the group's, but not
+ * while pg_upgrade is still restoring them.
  */
 bool
 raft_database_is_member(Oid database)
@@ -379,7 +383,7 @@ raft_autostart_note_joiner(void)
 
 /*
  * Refuses SECURITY LABEL FOR raft_pg, except in pg_upgrade.  A database's owner may label it, and the
- * label decides which group governs the roles.  raft_restore_utility() skips the statement of a dump.
+ * label decides which group replicates the roles.  raft_restore_utility() skips the statement of a dump.
  */
 static void
 check_relabel(const ObjectAddress *object, const char *label)
@@ -406,7 +410,10 @@ autostart(Oid database)
 						database, raft_max_groups)));
 }
 
-/* If there is no room for all groups, the one that brings the roles must not be left out. */
+/*
+ * Starts the groups of all databases whose labels say "autostart".  We begin with the group that replicates the
+ * roles, which must not be left out if there is no room for all groups.
+ */
 void
 raft_autostart_scan(void)
 {
@@ -415,7 +422,7 @@ raft_autostart_scan(void)
 		autostart(RAFT_FORM(pg_database, tuple)->oid);
 }
 
-/* --- which group governs the roles --- */
+/* --- which group replicates the roles --- */
 
 /*
  * Returns the rank in a database's security label, or NO_RANK if the database has no node or is not

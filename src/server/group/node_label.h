@@ -28,9 +28,9 @@ extern void raft_autostart_clear(Oid database);
 extern void raft_group_restart_at_commit(Oid database);
 
 /*
- * raft_autostart_adopt() labels a database without a node, so that its starter begins a group of one
- * with it.  From then on it takes writes, as in the first stage of any adoption.
- * raft_database_awaits_adoption() returns true while it has that label.
+ * raft_autostart_adopt() labels a database without a node, so that the starter worker begins a group of one with
+ * it.  From then on it takes writes, as in the first stage of any adoption.  raft_database_awaits_adoption()
+ * returns true while it has that label.
  */
 extern void raft_autostart_adopt(Oid database);
 extern bool raft_database_awaits_adoption(Oid database);
@@ -101,7 +101,7 @@ extern bool raft_database_is_alone(Oid database);
 
 /*
  * raft_database_is_empty() returns true if the database's node has joined a group, and has not
- * installed a snapshot since.  raft_autostart_note_empty() records that for the current database.
+ * installed a Raft snapshot since.  raft_autostart_note_empty() records that for the current database.
  */
 extern bool raft_database_is_empty(Oid database);
 extern void raft_autostart_note_empty(bool is_empty);

@@ -14,15 +14,21 @@
 extern uint32 raft_group_priority(RaftGroup *group);
 
 /*
- * Returns the priority that counts instead of this result of raft_group_priority() while the main
- * group chooses a new leader.  It is lower if this server could not lead all other groups at once.
+ * Returns the priority to use while the main group chooses a new leader, given the result of
+ * raft_group_priority().  It is lower if this server could not lead all other groups at once.
  */
 extern uint32 raft_successor_priority(RaftGroup *main_group, uint32 priority);
 
-/* Returns the lowest priority of a member on whose server the group belongs more than with this one. */
+/*
+ * Returns the lowest priority in the next higher PriorityClass.  A leader with the given priority should urgently
+ * transfer the leadership to a member that has at least that.
+ */
 extern uint32 raft_urgent_priority(uint32 priority);
 
-/* Returns true if a priority says that its server leads the main group, which is another one. */
+/*
+ * Returns true if a node's priority says that its server leads the main group, so that the node should lead its
+ * own group too.
+ */
 extern bool raft_priority_is_preferred(uint32 priority);
 
 /*

@@ -38,14 +38,14 @@
 /* An event that is held back, or a trouble that the main group has reported and that still lasts. */
 typedef struct Event
 {
-	uint32		subject;		/* index into RaftShared.reported_at */
+	uint32		subject;		/* the event's subject, as an index into RaftShared.reported_at */
 	bool		is_lasting;		/* true for trouble that has not ended */
 	RaftTime	time;
 	ErrorData  *message;		/* NULL if it has been logged */
 } Event;
 
 static RaftGroup *my_group = NULL;
-static List *events = NIL;		/* of Event, the oldest first, in TopMemoryContext */
+static List *events = NIL;		/* list of Event, the oldest first, in TopMemoryContext */
 
 /* If is_marked is true, "marked" describes the message that is being built. */
 static bool is_marked = false;
@@ -119,7 +119,7 @@ name_database(ErrorData *edata)
 	pfree(message);				/* ErrorContext is reset only after an ERROR */
 }
 
-/* Adds the marked event to "events".  If "holds" is true, also takes its message from the server log. */
+/* Adds the marked event to "events". If "holds" is true, also holds its message back from the server log. */
 static void
 remember_event(ErrorData *edata, bool holds)
 {

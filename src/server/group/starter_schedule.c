@@ -3,10 +3,10 @@
  * starter_schedule.c
  *	  Makes the launcher run a starter for each database in raft_pg.databases.
  *
- * A starter (provisioning/starter.c) is the worker that founds or joins a group as the settings say.
- * The launcher goes through the list when the server starts and after each reload, one database at
- * a time. So the starters need only a single background worker slot.  And the same group comes
- * first on all servers, which makes it the group that replicates the server's roles.
+ * A starter (provisioning/starter.c) is the worker that bootstraps or joins a group as the settings say.  The
+ * launcher goes through the list when the server starts and after each reload, one database at a time.  So the
+ * starters need only a single background worker slot.  And the same group comes first on all servers, which makes
+ * it the group that replicates the server's roles.
  *
  * With '*', only the main database is started here.  Its reconciler launches the other starters.
  *
@@ -27,8 +27,8 @@
 #define RETRY_MS	500
 
 /*
- * If the database does not exist, the starter connects to template1 to create it, because createdb()
- * reads catalogs that a process without a database cannot open.
+ * Launches a starter worker for a database.  If the database does not exist, the starter connects to template1 to
+ * create it, because createdb() reads catalogs that a process without a database cannot open.
  */
 BackgroundWorkerHandle *
 raft_starter_launch(const char *name, Oid database)

@@ -16,7 +16,7 @@ extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);
 /*
  * Records that a session of the leader waits until a majority has applied this committed entry
  * (raft/core/remote_apply.c).  That session calls it, and so does the node worker of each follower.
- * Wakes the node worker if that is news, since the applier may have got there already.
+ * Wakes the node worker if this index is higher than before, since the applier may have got there already.
  */
 extern void raft_group_await_remote_apply(RaftGroup *group, RaftIndex index);
 
@@ -54,7 +54,7 @@ extern void raft_group_await_adopted(RaftGroup *group, RaftTime deadline);
 /*
  * The node's role and leader, judged by the caller's own clock.  What the node worker has published
  * becomes outdated while that process or its server is paused, and the other members may have
- * elected another leader meanwhile.  raft_group_get_leadership() fills this in.
+ * elected another leader in that time.  raft_group_get_leadership() fills this in.
  */
 typedef struct RaftLeadership
 {

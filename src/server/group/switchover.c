@@ -34,7 +34,7 @@ raft_peer_on(const RaftGroupStatus *status, uint64 server)
 	return NULL;
 }
 
-/* Returns whether a leader's peer, which may be NULL, could take over: at most RAFT_PEER_READY. */
+/* Returns how ready a leader's peer, which may be NULL, is to take over. The result is at most RAFT_PEER_READY. */
 RaftReadiness
 raft_peer_readiness(const RaftPeerStatus *peer)
 {
@@ -60,9 +60,9 @@ raft_group_belongs_on(RaftGroup *group, const RaftGroupStatus *status, uint64 se
 }
 
 /*
- * Returns the least readiness to move to "server" among the groups that are led here and follow
- * "group".  Stores the group that has it in *least_ready, unless that is NULL.  If needs_all is
- * false, ignores the groups for which waiting would not help.
+ * Returns how ready the least ready of the other groups is to move its leadership to "server".  We consider the
+ * groups that are led here and follow "group", the main group.  Stores that group in *least_ready, unless that is
+ * NULL.  If needs_all is false, ignores the groups for which waiting would not help.
  */
 RaftReadiness
 raft_others_readiness(RaftGroup *group, uint64 server, bool needs_all, RaftGroup **least_ready)

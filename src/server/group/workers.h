@@ -41,7 +41,7 @@ extern BackgroundWorkerHandle *raft_worker_launch(const char *type, const char *
 												  bool connects, const void *extra, Size extra_size);
 
 /*
- * Launches a starter for a database, or with InvalidOid one that creates a database of this name.  Returns
+ * Launches a starter worker for a database, or with InvalidOid one that creates a database of this name.  Returns
  * NULL if no worker slot is free.
  */
 extern BackgroundWorkerHandle *raft_starter_launch(const char *name, Oid database);
@@ -49,7 +49,7 @@ extern BackgroundWorkerHandle *raft_starter_launch(const char *name, Oid databas
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
-/* Makes the launcher run the starters again, as it does after a reload. */
+/* Makes the launcher run the starter workers again, as it does after a reload. */
 extern void raft_starter_request(void);
 
 /* Flags for raft_worker_run(). */

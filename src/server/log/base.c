@@ -4,9 +4,9 @@
  *	  Where the log starts, and what it must know about the entries before: term and clock of the
  *	  last one, and the configuration that is active there.
  *
- * The start of the log moves in two ways.  Compaction drops the oldest entries.  And if a snapshot
- * was installed that the log cannot continue, because its entries end earlier or differ, all
- * entries are dropped and the log restarts after the snapshot.
+ * The start of the log moves in two ways.  Compaction drops the oldest entries.  And if a Raft snapshot was
+ * installed that the log cannot continue, because its entries end earlier or differ, all entries are dropped and
+ * the log restarts after the snapshot.
  *
  *-------------------------------------------------------------------------
  */

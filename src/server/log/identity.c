@@ -4,8 +4,8 @@
  *	  Checks that the log belongs to this node and is not a copy, and records each start of the
  *	  node.
  *
- * A clone of a node's directory (a base backup, a machine image, a tar archive) lacks what the node
- * has voted and acknowledged since it was made.  It is detected in three ways:
+ * A clone of a node's directory (a base backup, a machine image, a tar archive) does not have the votes and
+ * acknowledgements that the node has given since it was made.  It is detected in three ways:
  *
  *	- A clone is another file, with another number and birth time.  Block 0 contains those of the
  *	  file to which it was written.  So the node detects this by itself, even if no other node
@@ -524,8 +524,8 @@ raft_log_summarize(RaftLogSummary *summary)
  *
  * The new group ID, a higher term, the removal of the entries after identity->kept_index (if that
  * is not 0) and the new configuration are written atomically, since a configuration of one member
- * fits into one WAL record.  If the node crashes meanwhile, its next start finds either all of
- * these changes or none, and in the latter case calls this function again.
+ * fits into one WAL record.  If the node crashes during the write, its next start finds either all of these
+ * changes or none, and in the latter case calls this function again.
  */
 void
 raft_log_leave_group(RaftLogWriter *writer, const RaftLogIdentity *identity,

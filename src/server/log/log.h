@@ -350,8 +350,8 @@ extern void raft_log_reader_free(RaftLogReader *reader);
  * Appends to "out" the encoded records from index "first" up to at most "last".  Stops before
  * max_bytes would be exceeded, but always copies at least one record.  Returns the last index
  * copied, or 0 if "first" is not in the log (dropped, truncated, or not there yet).  The records
- * are complete and consistent even if the node worker writes meanwhile.  Raises ERROR XX001 if it
- * finds the first record damaged.
+ * are complete and consistent even if the node worker writes at the same time.  Raises ERROR XX001 if it finds the
+ * first record damaged.
  */
 extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 							   Size max_bytes, StringInfo out);

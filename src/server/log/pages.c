@@ -9,8 +9,8 @@
  * call, because DROP EXTENSION would wait forever for a worker's pin.
  *
  * If a page has unexpected contents, the reading functions say so in their result instead of
- * raising an error, because the log's writer may have reused the page meanwhile.  It is up to the
- * caller to check whether the log still has the wanted entries, and if so to report damage.
+ * raising an error, because the log's writer may have reused the page by then.  It is up to the caller to check
+ * whether the log still has the wanted entries, and if so to report damage.
  *
  *-------------------------------------------------------------------------
  */

@@ -5,8 +5,8 @@
  *	  otherwise from the pages.
  *
  * The writer never waits for a reader.  So a reader gets the positions, copies the data, and checks
- * the positions again.  If the tail was truncated meanwhile, it starts over.  If the entries were
- * dropped, they are gone.  Only if neither explains what was read, the log is damaged.
+ * the positions again.  If the tail was truncated in between, it starts over.  If the entries were dropped, they
+ * are gone.  We report damage only if neither explains what was read.
  *
  * Without the group's shared memory (the library is not preloaded, the group is not running, or
  * this is a physical standby), the positions come from block 0.
@@ -310,8 +310,8 @@ read_pages(RaftLogReader *reader, const RaftLogView *view, RaftIndex first,
 }
 
 /*
- * Returns the lock that a reader holds to keep the log's file from being truncated.  Returns NULL
- * if the reader has no shared memory, or runs in the node worker, which needs no lock.
+ * Returns the lock that a reader holds to prevent a truncation of the log's file.  Returns NULL if the reader has
+ * no shared memory, or runs in the node worker, which needs no lock.
  */
 static LWLock *
 truncation_lock(RaftLogReader *reader)

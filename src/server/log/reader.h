@@ -26,7 +26,7 @@ extern uint64 raft_log_position(RaftLogReader *reader, RaftIndex index);
 
 /*
  * Returns the index of the newest configuration entry before "index".  Returns 0 if there is none,
- * if "index" is not in the log, or if the pages cannot be read, as when the log changes meanwhile.
+ * if "index" is not in the log, or if the pages cannot be read, as when the log changes during the read.
  */
 extern RaftIndex raft_log_config_index(RaftLogReader *reader, RaftIndex index);
 

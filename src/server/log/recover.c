@@ -6,7 +6,7 @@
  * PostgreSQL's own recovery has already replayed the pages.  Up to the tail in block 0, the newest
  * records must be intact, indexes must have no gap, and terms must not decrease.  A damaged record
  * may have been acknowledged.  Without it, the node must not continue with its old identity,
- * because it could help to elect a leader that lacks the entry.
+ * because it could help to elect a leader that does not have the entry.
  *
  * The time for this must not grow with the log.  So of a long log's older part we only look up the
  * terms and configurations.  Its records are checked when they are read (reader.c).

@@ -109,7 +109,10 @@ raft_log_shmem_init(void *memory)
 	pg_atomic_init_u64(&shared->bytes_low, 0);
 	pg_atomic_init_u64(&shared->slots_low, 1);
 
-	/* No slot is used before it is written.  Untouched, those of unused groups take no memory. */
+	/*
+	 * No element of "slots" is read before it is written.  As long as nobody touches them, those of unused groups
+	 * take no physical memory.
+	 */
 #ifdef PG_HAVE_ATOMIC_U64_SIMULATION
 	for (uint64 i = 0; i < shared->n_slots; i++)
 		pg_atomic_init_u64(&shared->slots[i], 0);
@@ -292,7 +295,7 @@ raft_ring_view(RaftLogShared *shared, RaftRelFile file, RaftLogView *view)
 		if (memcmp(&shared->file, &file, sizeof(RaftRelFile)) != 0)
 			return false;
 		view->map = shared->map;
-	} while (!raft_ring_unchanged(shared, view));	/* retry if the map changed meanwhile */
+	} while (!raft_ring_unchanged(shared, view));	/* retry if the map has changed while we copied it */
 
 	/*
 	 * Read the indexes before the byte positions, so that each position is at least as recent as
@@ -322,8 +325,8 @@ raft_ring_position(RaftLogShared *shared, RaftIndex index, uint64 *pos)
 }
 
 /*
- * Copies "size" bytes at log position "pos" out of the ring.  The writer may overwrite them
- * meanwhile, so the caller must check bytes_low afterwards.
+ * Copies "size" bytes at log position "pos" out of the ring.  The writer may overwrite them during the copy, so
+ * the caller must check bytes_low afterwards.
  */
 static void
 copy_out(RaftLogShared *shared, uint64 pos, char *out, Size size)

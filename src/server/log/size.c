@@ -80,8 +80,8 @@ raft_log_first_blocks(void)
 }
 
 /*
- * Returns the number of blocks that the table should have for its present contents.  A new log goes
- * by all that was ever written to it, so that dropping entries does not make it shrink again.
+ * Returns the number of blocks that the table should have for its present contents.  For a new log we count all
+ * that was ever written to it, so that dropping entries does not make it shrink again.
  */
 static BlockNumber
 ideal_blocks(RaftLogWriter *writer)
@@ -182,7 +182,7 @@ raft_log_set_limit(RaftLogWriter *writer, BlockNumber limit)
 
 	/*
 	 * If the log is empty and its map reaches beyond the limit, continue on a new page.  Otherwise
-	 * the block of the partly filled last page could keep the table from shrinking.
+	 * the block of the partly filled last page could prevent the table from shrinking.
 	 */
 	if (meta.first_index > meta.last_index && raft_page_map_blocks(&meta.map) > limit)
 	{
@@ -249,7 +249,7 @@ raft_log_adjust_size(RaftLogWriter *writer)
 	if (is_news && wanted > usable)
 		return RAFT_LOG_NEEDS_EXTENSION;
 
-	/* The flusher may have finished an extension that we had stopped wanting meanwhile. */
+	/* The flusher may have finished an extension that we no longer want. */
 	if ((is_news || has_grown) && usable > Max(wanted, Min(tolerated, most_blocks())))
 		return RAFT_LOG_NEEDS_TRUNCATION;
 	return RAFT_LOG_NEEDS_NOTHING;

@@ -96,9 +96,8 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 }
 
 /*
- * Brings the log in line with the last installed snapshot: restarts the log after the snapshot if
- * it lacks the snapshot's last entry, and adopts the term of the snapshot's source if that is
- * newer.
+ * Brings the log in line with the last installed Raft snapshot: restarts the log after the snapshot if it does not
+ * have the snapshot's last entry, and adopts the term of the snapshot's source if that is newer.
  *
  * This is needed if the node worker ended after the snapshot was committed, but before the core
  * knew of it.  The snapshot contains only the effects of committed entries, and the core
@@ -160,8 +159,8 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 		raft_log_check_identity(&writer->meta, file, identity);
 
 		/*
-		 * The file may lack blocks for future pages after a crash or a restore, because extensions
-		 * are not WAL-logged.  Insist only on the length of a new log, since the disk may be full.
+		 * The file may be missing blocks for future pages after a crash or a restore, because extensions are not
+		 * WAL-logged.  Insist only on the length of a new log, since the disk may be full.
 		 */
 		raft_pages_reserve(file, Min(raft_page_map_blocks(&writer->meta.map),
 									 raft_log_first_blocks()), false);

@@ -8,8 +8,8 @@
  * may not be in the configuration that it has.  So we need a proof of membership that does not
  * depend on our configuration: the caller must know the random number that identifies this node's
  * log.  It is stored only in the configuration and in the extension's tables, and anyone who can
- * read it there can read the commands as well.  The core decides what the messages of such a caller
- * count for.
+ * read it there can read the commands as well.  If such a caller is not in our configuration, the core decides
+ * which of its messages to heed.
  *
  * While a group is being formed, no caller knows that number yet, and the names in the
  * configuration must suffice.  At that time there is nothing to lose.
@@ -114,9 +114,9 @@ text_of(const RaftBytes *bytes)
 }
 
 /*
- * Raises an error unless the node that has opened the stream counts as a member and has the log
- * that the configuration lists for it, and updates *admission.  Uses the newest configuration in
- * our log, committed or not, as the core does to count votes and acknowledgements.
+ * Raises an error unless the node that has opened the stream can be accepted as a member and has the log that the
+ * configuration lists for it, and updates *admission.  Uses the newest configuration in our log, committed or not,
+ * as the core does to count votes and acknowledgements.
  */
 static void
 check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admission)
@@ -141,9 +141,8 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	}
 
 	/*
-	 * The group counts as being formed only if the configuration lists this node.  A node that
-	 * joins later may start with the group's first configuration, which lacks the log IDs and also
-	 * that node.
+	 * We consider the group to be forming only if the configuration lists this node.  A node that joins later may
+	 * start with the group's first configuration, which has neither the log IDs nor that node.
 	 */
 	admission->naming.forming &= is_member;
 

@@ -44,7 +44,7 @@ typedef struct RaftAdmission
 	RaftPeerNaming naming;
 	uint64		config_version;
 
-	/* true if the sender was refused as a member whose configuration lacks our log's ID so far */
+	/* true if we have refused the caller only because its configuration does not have our log's ID yet */
 	bool		is_early;
 } RaftAdmission;
 

@@ -45,7 +45,7 @@ typedef struct Question
 	RaftAddresses addresses;
 	int			address;		/* element of "addresses" that is being tried */
 	int			lookup;			/* descriptor of a running host name lookup; -1 = none */
-	List	   *logs;			/* raft_known_logs(), one of which the server is to know */
+	List	   *logs;			/* raft_known_logs(); the server must prove that it knows one of them */
 	PGconn	   *conn;
 	PGresult   *result;
 	bool		was_terminated; /* see receive_notice() */
@@ -55,7 +55,7 @@ typedef struct Question
 typedef struct Asking
 {
 	const char *self_name;
-	int64		database_id;	/* of the current database in raft.databases; 0 = none */
+	int64		database_id;	/* id of the current database in raft.databases; 0 = none */
 	WaitEventSet *set;
 	int			n;
 	Question	questions[RAFT_MAX_MEMBERS];

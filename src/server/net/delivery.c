@@ -174,8 +174,9 @@ announce(RaftStream *stream)
 }
 
 /*
- * Takes over the sender's last report of its progress, but no more than we know to be committed: a wrong
- * number would stop the sender.  It does not repeat a report, so we call this again at each wake-up.
+ * Notes the log index that the sender has last reported as durable and committed, but no more than we ourselves
+ * know to be committed: if we stored too high a number, we would later refuse the sender for having lost entries.
+ * The sender does not repeat a report, so we call this again at each wake-up.
  */
 static void
 believe_progress(RaftStream *stream)

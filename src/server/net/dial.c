@@ -53,7 +53,7 @@ raft_lookup_close(int *lookup)
  * Repetitions are throttled.
  *
  * libpq also passes us an error that arrives between queries.  If the peer has ended our session,
- * that counts as its refusal of the stream.
+ * we treat that as its refusal of the stream.
  */
 static void
 receive_notice(void *arg, const PGresult *result)
@@ -125,7 +125,7 @@ raft_link_dial(RaftLink *link, RaftTime now)
 	link->stats.next_attempt = 0;
 
 	/*
-	 * Find the host name anew, since a service file may have changed; if so, forget its addresses.
+	 * Find the host name again, since a service file may have changed; if so, forget its addresses.
 	 */
 	raft_conninfo_host_name(link->conninfos[link->source], host, sizeof(host));
 	if (strcmp(link->host, host) != 0)

@@ -13,7 +13,7 @@
  */
 #include "raft_pg.h"
 
-/* Keep libpq-be.h from including the GSSAPI headers; see session/read_only.c. */
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
 #include "catalog/pg_authid.h"
@@ -144,7 +144,10 @@ raft_database_may_be_missing(const char *name)
 	return raft_replicates_server() && name != NULL && strcmp(name, RAFT_MAIN_DATABASE) != 0;
 }
 
-/* An error can be raised while an LWLock is held, so we must not take one here. */
+/*
+ * For emit_log_hook: keeps an error out of the server log if it only means that another member has called too
+ * early.  An error can be raised while an LWLock is held, so we must not take one here.
+ */
 void
 raft_login_filter_log(ErrorData *edata)
 {
@@ -183,8 +186,9 @@ await_unlocked(const Port *port)
 	if (!raft_lock_within(&tag, RowExclusiveLock, 0))
 	{
 		/*
-		 * If the other groups are led here, they should stay (cannot_lead() in group/priority.c).
-		 * Allow for this attempt, the member's pause before the next one, and an election.
+		 * This lock is no reason to move the leaders of the server's other groups (see cannot_lead() in
+		 * group/priority.c), so say for how long it explains missing streams.  Allow for this attempt, the
+		 * member's pause before the next one, and an election.
 		 */
 		if (raft_group_role(raft_main_group(group)) == RAFT_LEADER)
 			raft_group_set_locked_until(group, raft_deadline_in(raft_connect_timeout_ms + RAFT_LINK_MAX_BACKOFF_MS) +
@@ -247,9 +251,12 @@ raft_login_authenticated(const Port *port)
 }
 
 /*
- * A member knows a database by its own name for it, which is wrong while only one of the two servers has
- * repeated a rename.  It could then remove a node of another group, or join that.  A stream needs no
- * such check, since it names its group.  We also check here that the member belongs to our group at all.
+ * Checks that another member has logged in to the database that it meant.
+ *
+ * A member asks for a database by the name that it has on the member's own server, which is wrong while only one
+ * of the two servers has carried out a rename.  The member could then remove a node of another group, or join
+ * that.  A stream needs no such check, since it names its group.  We also check here that the member belongs to
+ * our group at all.
  *
  * InitPostgres() commits after it has locked the database and applied the client's options.
  */
@@ -274,9 +281,12 @@ raft_login_check_database(XactEvent event)
 }
 
 /*
- * Members ask databases that have no node yet, and whose owner could have created a schema "raft" with
- * functions of its own.  These would run as the members' role, which can read all passwords.  We go by
- * the setting application_name, because a relayed session has its client's.
+ * Refuses another member's query that uses a schema other than pg_catalog in a database without our extension.
+ *
+ * Members also query databases that have no node yet, whose owner could have created a schema "raft" with
+ * functions of its own.  These would run as the members' role, which can read all passwords.  We recognize a
+ * member by the setting application_name, not by the Port, because in a relayed session the setting is the
+ * client's.
  */
 void
 raft_login_check_schema(Oid schema)

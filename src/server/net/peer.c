@@ -50,7 +50,7 @@ struct RaftPeers
 	int			n_links;
 	WaitEventSet *set;
 
-	/* true if the WaitEventSet must be built anew before the next wait */
+	/* true if the WaitEventSet must be rebuilt before the next wait */
 	bool		rebuild;
 	RaftTime	sockets_seen;	/* when the sockets were last checked for events */
 };

@@ -66,7 +66,7 @@ extern void raft_login_add_connections(void);
 extern void raft_login_authenticated(const struct Port *port);
 
 /*
- * Returns true if it is normal that a member lacks the database with this name for a moment: with
+ * Returns true if it is normal that a member does not have the database with this name for a moment: with
  * raft_pg.databases = '*', each server creates and drops its copy at its own pace.
  */
 extern bool raft_database_may_be_missing(const char *name);
@@ -80,14 +80,14 @@ extern bool raft_database_may_be_missing(const char *name);
 extern void raft_login_filter_log(ErrorData *edata);
 
 /*
- * Transaction callback that ends the login of another member with FATAL 57P03, if that has meant a
+ * Transaction callback that ends the login of another member with FATAL 57P03, if the member has asked for a
  * different row of raft.databases than that of the current database.
  */
 extern void raft_login_check_database(XactEvent event);
 
 /*
  * Called when LookupExplicitNamespace() has found a schema.  Raises an ERROR if another member's
- * query names any but pg_catalog in a database that lacks the extension.
+ * query names any but pg_catalog in a database without our extension.
  */
 extern void raft_login_check_schema(Oid schema);
 
@@ -271,9 +271,9 @@ extern char *raft_conninfo_own_location(void);
 extern char *raft_conninfo_for_database(const char *conninfo, const char *name);
 
 /*
- * Returns the keywords of the options that a connection string lacks, or has with other values than "wanted",
- * as a list with commas.  Returns NULL if there are none, or if either string is invalid.  The location does
- * not count.
+ * Returns the keywords of the options that a connection string does not have, or has with other values than
+ * "wanted", as a list with commas.  Returns NULL if there are none, or if either string is invalid.  We ignore the
+ * options that give the location, such as host and port.
  */
 extern char *raft_conninfo_missing_options(const char *conninfo, const char *wanted);
 

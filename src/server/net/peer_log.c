@@ -194,13 +194,14 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 }
 
 /*
- * The database's label keeps the node stopped after a restart, too, when the member that knows better
- * may be down.  The node no longer serves its group, so it may wait for locks here.  The advice is
- * no hint, because raft_state() shows only the detail.
+ * Stops this node because a peer has found that it was set back to an earlier state.  We record that in the
+ * database's label, so that the node stays stopped after a restart, when that peer may be down.  The node no
+ * longer serves its group, so it may wait for locks here.  We put the advice into the error's detail, not its
+ * hint, because raft_state() shows only the detail.
  *
- * With '*', the main group also stops the others.  The newer member may have dropped one of their
- * databases, and then cannot refuse anybody in it.  Several node workers can be here at once, so a
- * lock lets them change the labels in turn.
+ * With raft_pg.databases = '*', the main group also stops the other groups.  The newer member may have dropped one
+ * of their databases, and then cannot refuse anybody in it.  Several node workers can be here at once, so a lock
+ * lets them change the labels in turn.
  */
 void
 raft_stop_set_back_node(const char *peer, const char *reason)
@@ -253,7 +254,7 @@ update_peer_row(void *arg)
  * Calls update_peer_row() in a transaction of its own, which does not wait for the disk.
  *
  * An error must not end the stream.  A server whose disk is full, or that assigns no xids, needs its
- * streams to hand the leadership over.
+ * streams to transfer the leadership.
  */
 static void
 note_peer_progress(RaftHighWater *marks)

@@ -24,7 +24,7 @@ typedef struct RaftCaller
 typedef struct RaftPeerNaming
 {
 	/*
-	 * True if the group is still being formed: the configuration lacks the log ID of some voter.
+	 * True if the group is still being formed: the configuration does not have the log IDs of all voters.
 	 */
 	bool		forming;
 
@@ -45,8 +45,8 @@ extern void raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming 
  * another log is ignored.  Must be called in a transaction; works for any role that may open a
  * stream.
  *
- * Raises RAFT_ERRCODE_CLONE if the node has started anew, although bytes have just arrived on the
- * stream of its previous start, at "heard_at" (0 = there is no such stream).
+ * Raises RAFT_ERRCODE_CLONE if the node has started again, although bytes have just arrived on the stream of its
+ * previous start, at "heard_at" (0 = there is no such stream).
  */
 extern void raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming,
 								RaftTime heard_at);

@@ -3,18 +3,18 @@
  * proof.c
  *	  The proof that both ends of a connection belong to the same Raft group.
  *
- * A group's id does not prove that.  It is derived from the first members' names and addresses, so a
- * group that is set up later at the same addresses has the same id.  But each log has a random id, which
- * only the members of its group learn.  Two servers belong together if they know a log in common.  Any
- * log will do, since either server may have missed the replacement of a member.
+ * A group's id does not prove that.  It is derived from the initial members' names and addresses, so a group that
+ * is set up later at the same addresses has the same id.  But each log has a random id, which only the members of
+ * its group learn.  Two servers belong together if they know a log in common.  Any log will do, since either
+ * server may have missed the replacement of a member.
  *
  * The client sends a hash for each log that it knows, as an option in its startup packet.  The server
  * answers with another hash for one of these logs, in a ParameterStatus message.  So the check costs no
  * round trip, and precedes every query.  The group's id is hashed too, because raft_recover() begins a
  * new group with an old log.
  *
- * With raft_pg.databases = '*', a log of the main group counts in every database.  It identifies the
- * server, and raft_login_check_database() identifies the database.
+ * With raft_pg.databases = '*', a log of the main group is accepted in every database.  It identifies the server,
+ * and raft_login_check_database() identifies the database.
  *
  * Streams have a proof of their own, which also covers the state of the logs: see admission.c.
  *
@@ -22,7 +22,7 @@
  */
 #include "raft_pg.h"
 
-/* Keep libpq-be.h from including the GSSAPI headers; see session/read_only.c. */
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
 #include "access/xact.h"
@@ -49,7 +49,7 @@ typedef struct KnownLog
 {
 	const char *group_id;
 	uint64		log_id;
-	bool		is_recorded;	/* a configuration has it, so its group has been formed */
+	bool		is_recorded;	/* true if a configuration lists this log, so that its group has been formed */
 } KnownLog;
 
 char *
@@ -207,8 +207,9 @@ answer_offer(const char *offer, const List *logs)
 }
 
 /*
- * We read the option from the Port, because a relay is admitted before process_startup_options().  The
- * tables are read only if shared memory has no match, as when our node is stopped.
+ * Checks the client's proof that it belongs to our group, and sends ours.  We read the option from the Port,
+ * because a relayed session is admitted before process_startup_options().  We read the tables only if shared
+ * memory has no match, as when our node is stopped.
  */
 bool
 raft_accept_proof(Oid database)

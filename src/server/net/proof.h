@@ -38,7 +38,7 @@ extern List *raft_known_logs(struct RaftGroup *group);
 /* Returns the text to add to libpq's "options" in order to prove that we know these logs. */
 extern char *raft_proof_option(const List *logs);
 
-/* Returns true if the server at the other end has proved, in the login, that it knows one of them. */
+/* Returns true if the server at the other end has proved, in the login, that it knows one of these logs. */
 extern bool raft_server_has_proved(const PGconn *conn, const List *logs);
 
 /* --- the server that is logged in to --- */

@@ -121,7 +121,7 @@ choose_version(const char *caller, int32 lowest, int32 highest)
 
 /*
  * Returns this database's group, or raises an error unless it runs.  That is 57P03 if the node is
- * starting, or if the starter has yet to create it: a leader calls as soon as it has admitted a node.
+ * starting, or if the starter worker has yet to create it: a leader calls as soon as it has admitted a node.
  * Likewise during DROP DATABASE, of which the caller is about to learn.
  */
 static RaftGroup *
@@ -400,10 +400,9 @@ receive_introduction(RaftStream *stream)
 
 /*
  * Switches the connection to CopyBoth mode, and receives the message in which the sender
- * introduces itself.  That happens outside a transaction, and an ERROR meanwhile ends the session,
- * because the client does not expect normal replies.  Returns in a new transaction.  From then
- * until run_stream(), an ERROR is reported normally: the client waits for our answer, and has sent
- * nothing that could be lost.
+ * introduces itself.  That happens outside a transaction, and an ERROR during that time ends the session, because
+ * the client does not expect normal replies.  Returns in a new transaction.  From then until run_stream(), an
+ * ERROR is reported normally: the client waits for our answer, and has sent nothing that could be lost.
  */
 static void
 begin_stream(RaftStream *stream)
@@ -528,7 +527,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 						raft_inbox_heard_at(stream->group->inboxes, stream->caller.intro.id));
 	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,
 									 stream->caller.intro.log_id);
-	raft_reconciler_wake();		/* a server that returns may lack its vote in a new database */
+	raft_reconciler_wake();		/* a server that returns may not be a member of a new database's group yet */
 	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
 	{
 		/*

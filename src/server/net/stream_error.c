@@ -102,8 +102,8 @@ raft_stream_error_of_connection(const PGconn *conn, RaftStreamError *error)
 }
 
 /*
- * Returns true for transient errors: the server lacks connections or memory (SQLSTATE class 53), is
- * starting or stopping (class 57), or could not get a lock (55P03).
+ * Returns true for transient errors: the server is out of connections or memory (SQLSTATE class 53), is starting
+ * or stopping (class 57), or could not get a lock (55P03).
  */
 bool
 raft_stream_error_is_transient(const RaftStreamError *error)

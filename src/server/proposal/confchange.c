@@ -328,7 +328,7 @@ report_incomplete(RaftGroup *group, const char *interrupted)
 /*
  * Proposes the configuration "next", which is based on the active configuration with this version.
  * Returns true once it is committed, or false if the caller must retry because the members or the
- * leader have changed meanwhile.  Raises an error for any other outcome, such as a timeout.
+ * leader have changed since.  Raises an error for any other outcome, such as a timeout.
  */
 static bool
 propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime deadline)
@@ -495,8 +495,8 @@ raft_await_change(RaftGroup *group, const RaftMemberRequest *request, RaftTime d
 /* --- what the group waits for --- */
 
 /*
- * Appends to "text" how many entries the joining member "id" lacks, or that it has confirmed none.
- * Appends nothing unless this node is the leader, since only the leader knows.
+ * Appends to "text" how many entries the joining member "id" is missing, or that it has confirmed none.  Appends
+ * nothing unless this node is the leader, since only the leader knows.
  */
 static void
 append_progress(StringInfo text, RaftGroup *group, const RaftGroupStatus *status, RaftNodeId id)

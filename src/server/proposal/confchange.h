@@ -61,7 +61,7 @@ extern void raft_change_members(RaftGroup *group, RaftMemberRequest *requests, i
 /*
  * Waits until a change begun by raft_change_members() is complete.  Raises ERROR 57014 at the
  * deadline, and ERROR 55000 if another session's change has replaced it.  If Raft stops on this
- * node meanwhile, also raises an ERROR, unless the change itself has removed this node.
+ * node during the wait, also raises an ERROR, unless the change itself has removed this node.
  */
 extern void raft_await_change(RaftGroup *group, const RaftMemberRequest *request, RaftTime deadline);
 

@@ -155,8 +155,8 @@ raft_check_quorum_room(RaftGroup *group)
 
 /*
  * If this node is still starting and has recorded what it waits for, raises the error for a
- * timed-out command with that reason.  Otherwise returns.  For example, the first members of a
- * group all wait for each other before they create their logs (worker/initial_members.c).
+ * timed-out command with that reason.  Otherwise returns.  For example, the initial members of a group all wait
+ * for each other before they create their logs (worker/initial_members.c).
  */
 static void
 check_not_starting(RaftGroup *group)
@@ -247,8 +247,8 @@ raft_log_trouble_text(RaftLogTrouble trouble)
 }
 
 /*
- * Returns raft_describe_retention() for the group's current status: a sentence that says which
- * member keeps the log from dropping old entries.
+ * Returns raft_describe_retention() for the group's current status: a sentence that says for which member the log
+ * must keep old entries.
  */
 static char *
 describe_retention(RaftGroup *group)

@@ -89,9 +89,8 @@ extern void raft_proposal_check(RaftGroup *group, const RaftProposalResult *resu
 extern void raft_check_quorum_room(RaftGroup *group);
 
 /*
- * While the group is being formed, returns a palloc'd text that lists the members with which this
- * node lacks a stream in either direction, and why.  Returns NULL if there are none, or if the
- * group has been formed.
+ * While the group is being formed, returns a palloc'd text that lists the members with which this node is missing
+ * a stream in either direction, and why.  Returns NULL if there are none, or if the group has been formed.
  */
 extern char *raft_describe_awaited(RaftGroup *group);
 
@@ -102,8 +101,8 @@ extern char *raft_describe_awaited(RaftGroup *group);
 extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
 
 /*
- * Returns a palloc'd sentence that says which member keeps the log from dropping old entries, or
- * that none does, or that only the leader knows which.
+ * Returns a palloc'd sentence that says for which member the log must keep old entries, or that there is none, or
+ * that only the leader knows which.
  */
 extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *retention);
 

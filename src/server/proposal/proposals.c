@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * proposals.c
- *	  Passes commands through the group's queue, each linked to its backend's slot.
+ *	  Passes commands through the group's queue, each linked to its backend's proposal slot.
  *
  * The slot (slots.h) receives the command's outcome.  The backend marks it as waiting before the
  * node worker can see the command.  If the backend has freed the slot since, or is waiting for
@@ -57,7 +57,7 @@ raft_proposals_shmem_init(void *memory)
 
 /* --- backends --- */
 
-/* Queues a command with this header.  Otherwise as raft_proposals_put_to(). */
+/* Does the work of raft_proposals_put_to() and its variants: queues a command with this header. */
 static RaftPut
 put(RaftGroup *group, Oid database, const Command *header, const char *data, Size size)
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * proposals.h
- *	  Passes commands from backends to the node worker, using the group's queue and slots.
+ *	  Passes commands from backends to the node worker, using the group's queue and proposal slots.
  *
  * See slots.h for how their outcomes are returned, and propose.h for how a backend proposes a
  * command.

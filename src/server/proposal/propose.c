@@ -201,8 +201,8 @@ shorter(long timeout, long other)
 
 /*
  * Waits until this backend's command has an outcome, or the proposal's deadline has passed.
- * Meanwhile, periodically resends a command that was forwarded to the leader and has not arrived
- * in this node's log.
+ * While waiting, periodically resends a command that was forwarded to the leader and has not arrived in this
+ * node's log.
  */
 static void
 await_outcome(RaftGroup *group, const Proposal *proposal)

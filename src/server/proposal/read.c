@@ -10,7 +10,7 @@
  *		sessions			wait until entry 1200 is applied
  *
  * All sessions that ask while a read is under way share the next one.  They do not wake the node
- * worker, and are woken only once.  An answer counts for all earlier reads, too.
+ * worker, and are woken only once.  An answer is valid for all earlier reads, too.
  *
  * While the leader has a lease and its node worker waits, the core would answer at once with the
  * commit index.  So sessions read that here, and nobody is woken.
@@ -27,8 +27,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * Shared state of the requests for a read index, called "reads" here.  Reads are numbered, and an
- * answer counts for all reads up to its number.
+ * Shared state of the requests for a read index, called "reads" here.  Reads are numbered, and an answer is valid
+ * for all reads up to its number.
  */
 struct RaftReadState
 {

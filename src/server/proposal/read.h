@@ -82,7 +82,7 @@ extern RaftIndex raft_read_barrier(RaftGroup *group, RaftTime deadline);
 
 /*
  * Like raft_read_barrier(), for a session that may hold locks.  If the wait takes more than a
- * moment, calls check_locks() repeatedly, which must keep these locks from blocking the applier.
+ * moment, calls check_locks() repeatedly, which must make sure that these locks do not block the applier.
  */
 typedef void (*RaftLockCheck) (RaftGroup *group);
 extern RaftIndex raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline,

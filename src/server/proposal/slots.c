@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slots.c
- *	  A slot per backend for the outcome of its command.
+ *	  The proposal slots: shared memory in which each backend learns the outcome of its command.
  *
  * Every command has a serial number that is never reused, not even after a restart of the server.
  * An answer that arrives too late finds a different serial in the slot and is dropped, so a
@@ -64,7 +64,7 @@ static Slot *all_slots;			/* array of MaxBackends elements in shared memory */
 
 /*
  * Loops over the slots whose last command was for this group.  It reads the owner without the spinlock,
- * so the body must check that again.  It can miss only a command that is being queued meanwhile.
+ * so the body must check that again.  It can miss only a command that is being queued at the same time.
  */
 #define foreach_slot(slot, slots) \
 	for (Slot *slot = all_slots; slot < all_slots + MaxBackends; slot++) \
@@ -260,7 +260,7 @@ raft_slots_abandon(RaftSlots *slots, RaftTerm term, RaftIndex ready)
 
 /*
  * Copies a failed command's error message into its backend's slot, if the backend still waits.
- * We copy under the spinlock, or the slot could pass to a backend of another database meanwhile.
+ * We copy under the spinlock, or the slot could pass to a backend of another database while we write.
  */
 static void
 put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
@@ -301,7 +301,7 @@ raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, R
 /*
  * Gives this outcome to each command whose slot's phase is in the bit mask "phases", whose term is
  * less than "below" and whose index is at most "last", and wakes its backend.  A command that was
- * forwarded, but is not in this node's log, counts as having index 0.
+ * forwarded, but is not in this node's log, is treated as having index 0.
  */
 static void
 settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, RaftTerm below)

@@ -3,7 +3,7 @@
  * slots.h
  *	  Progress and outcome of the command that a backend has proposed.
  *
- * Each backend has one slot, because it waits for one command at a time.
+ * Each backend has one proposal slot, because it waits for one command at a time.
  *
  *	  backend								node worker
  *	  FREE -> QUEUED --------- take ------> TAKEN
@@ -87,7 +87,7 @@ extern void raft_slots_start(RaftSlots *slots, uint64 boot_count);
  * Marks the command with this serial, in slot "number", as taken from the queue by the node
  * worker, so that it can no longer be withdrawn.  Sets *forwarded to the term in which it was
  * already forwarded to a leader, or 0.  Returns false if the command is to be skipped, because its
- * backend no longer waits for it, or it has arrived in the log or got an outcome meanwhile.
+ * backend no longer waits for it, or it has arrived in the log or got an outcome already.
  */
 extern bool raft_slot_take(RaftSlots *slots, uint32 number, uint64 serial, RaftTerm *forwarded);
 

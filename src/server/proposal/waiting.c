@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * waiting.c
- *	  What each session of this server is waiting for in Raft, and a cheap way to sleep meanwhile.
+ *	  What each session of this server is waiting for in Raft, and a cheap way to sleep.
  *
  * There is one entry per backend, which only that backend writes.  No lock is needed:
  * "changes" is odd during a write, and a reader that sees it change tries again.
@@ -180,8 +180,8 @@ raft_waiting_sleep(long timeout_ms, uint32 wait_event)
 }
 
 /*
- * We do not know whether the process sleeps on its latch or on its semaphore, so we set both.  The one on
- * which it does not sleep costs no system call.
+ * Wakes a backend from raft_waiting_sleep().  We do not know whether it sleeps on its latch or on its semaphore,
+ * so we set both.  The one on which it does not sleep costs no system call.
  */
 void
 raft_waiting_wake(int slot, Latch *latch)

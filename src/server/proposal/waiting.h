@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * waiting.h
- *	  What each session of this server is waiting for in Raft.  This is for a view,
- *	  because before version 17 pg_stat_activity shows all these waits as "Extension".
+ *	  What each session of this server is waiting for in Raft.  This is for the view pg_stat_raft_sessions, because
+ *	  before version 17 pg_stat_activity shows all these waits as "Extension".
  *
  *-------------------------------------------------------------------------
  */

@@ -97,7 +97,8 @@ add_fallback_lock(List *fallback_locks, Oid table, FallbackLock fallback_lock)
 static List *
 add_for_update(List *fallback_locks, Oid table)
 {
-	return add_fallback_lock(add_fallback_lock(fallback_locks, table, FALLBACK_LOCK_UPDATE), table, FALLBACK_LOCK_KEY_SHARE);
+	return add_fallback_lock(add_fallback_lock(fallback_locks, table, FALLBACK_LOCK_UPDATE),
+							 table, FALLBACK_LOCK_KEY_SHARE);
 }
 
 /* Returns true if a trigger can skip a change after GetTupleForTrigger() has locked the row. */

@@ -156,9 +156,9 @@ find_relations(const char *text)
 }
 
 /*
- * Reads the current position of each replicated sequence into state->sequences.  This must happen
- * while the applier pauses for raft_verify(), because sequences are not subject to MVCC.  The
- * applier waits for us meanwhile, so raft.own_checksums() is declared with a short lock_timeout.
+ * Reads the current position of each replicated sequence into state->sequences.  This must happen while the
+ * applier pauses for raft_verify(), because sequences are not subject to MVCC.  The applier is waiting for
+ * us, so raft.own_checksums() is declared with a short lock_timeout.
  */
 static void
 read_sequences(State *state)

@@ -119,7 +119,7 @@ raft_sequence_positions_read(RaftGroup *group, RaftIndex index)
 		last = raft_log_visit(reader, next, index, RAFT_ENTRY_TRANSACTION, visit, positions);
 		MemoryContextSwitchTo(context);
 		MemoryContextReset(scratch);
-		if (last == 0)			/* the entries were dropped from the log meanwhile */
+		if (last == 0)			/* the log has dropped the entries in the meantime */
 			last = positions->doubtful = index;
 		next = last + 1;
 		CHECK_FOR_INTERRUPTS();

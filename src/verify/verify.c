@@ -280,7 +280,7 @@ add_missing_databases(RaftAnswer *rows, const List *compared)
 	table_close(table, AccessShareLock);
 }
 
-/* We compare one database at a time, since that reads all its tables on all servers. */
+/* We compare one database at a time, since each comparison reads all its tables on all servers. */
 RaftAnswer *
 raft_verify(long timeout_ms, bool checks_indexes)
 {

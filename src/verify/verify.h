@@ -96,8 +96,8 @@ extern RaftChecksum raft_checksum(Oid table);
 
 /*
  * Checks that a B-tree is in order and has every row of its table.  Sets *error to NULL if so, and
- * otherwise to the fault, or to what has prevented the check.  Returns false if the index has been
- * dropped or become invalid meanwhile, so that the result means nothing.
+ * otherwise to the fault, or to what has prevented the check.  Returns false if the index has been dropped
+ * or become invalid during the check, so that the result means nothing.
  */
 extern bool raft_index_check(Oid index, ErrorData **error);
 

@@ -181,7 +181,8 @@ raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlo
  * on failover slots do their own waiting, in begin_operation().
  */
 void
-raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position)
+raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action,
+								 XLogRecPtr position)
 {
 	RaftGroup  *group = raft_group_require();
 	StringInfo	data = encode_change(failover_slot, action, position);

@@ -192,7 +192,8 @@ consume(const RaftSlotReader *reader)
 
 	raft_client_protect_result();
 	result = raft_failover_slot_propose(&reader->failover_slot,
-										reader->done < reader->until ? RAFT_FAILOVER_SLOT_CONSUME : RAFT_FAILOVER_SLOT_ADVANCE,
+										reader->done < reader->until ?
+										RAFT_FAILOVER_SLOT_CONSUME : RAFT_FAILOVER_SLOT_ADVANCE,
 										raft_position_of(reader->done), RAFT_WAIT_APPLIED);
 	if (!raft_outcome_handed_over(result.outcome))
 		raft_proposal_check(raft_group_require(), &result);

@@ -72,14 +72,16 @@ extern RaftProposalResult raft_failover_slot_propose(const RaftFailoverSlot *fai
  * Proposes the change, waits until it is applied, and returns the log index of its entry.  Raises an ERROR
  * on failure.
  */
-extern RaftIndex raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position);
+extern RaftIndex raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action,
+										   XLogRecPtr position);
 
 /*
  * Makes the last change of a client's operation on a failover slot.  Once the change is committed, the
  * client gets no error, even if the leader changes or the applier is held up.  So the change may not be in
  * raft.failover_slots yet when we return.
  */
-extern void raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position);
+extern void raft_failover_slot_commit_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action,
+											 XLogRecPtr position);
 
 /* --- markers.c --- */
 

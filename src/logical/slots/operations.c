@@ -141,7 +141,8 @@ raft_failover_slot_create(const char *name, const char *plugin, bool is_temporar
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("the leader has changed while replication slot \"%s\" was being created",
 						name)));
-	raft_failover_slot_commit_change(&failover_slot, is_temporary ? RAFT_FAILOVER_SLOT_ADVANCE : RAFT_FAILOVER_SLOT_PERSIST, *position);
+	raft_failover_slot_commit_change(&failover_slot,
+									 is_temporary ? RAFT_FAILOVER_SLOT_ADVANCE : RAFT_FAILOVER_SLOT_PERSIST, *position);
 	if (!is_temporary)
 		ReplicationSlotPersist();
 	return context;

@@ -317,7 +317,8 @@ check_failover_slot(const NameData *name)
 	if (failover_slot == NULL || (slot != NULL && !slot->is_persistent))
 		return;
 	if (failover_slot->is_temporary && leading_term() != 0)
-		(void) raft_failover_slot_propose(failover_slot, RAFT_FAILOVER_SLOT_ABANDON, InvalidXLogRecPtr, RAFT_WAIT_APPLIED);
+		(void) raft_failover_slot_propose(failover_slot, RAFT_FAILOVER_SLOT_ABANDON, InvalidXLogRecPtr,
+										  RAFT_WAIT_APPLIED);
 	else if (!raft_local_slot_is_ours(slot) && (raft_keeps_events() || !failover_slot->is_lost))
 		create_slot(failover_slot);
 }
@@ -373,8 +374,8 @@ advance_slot(const NameData *name)
 	raft_replication_slot_acquire(NameStr(*name), true);
 	InvalidateCatalogSnapshot();
 	(void) LogStandbySnapshot();
-	raft_reader_run(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached,.until = failover_slot->reached},
-					read_confirmed);
+	raft_reader_run(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached,
+	.until = failover_slot->reached}, read_confirmed);
 }
 
 /* --- the process --- */

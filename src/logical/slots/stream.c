@@ -297,10 +297,12 @@ store_position(bool is_last)
 	const RaftFailoverSlot *stored;
 
 	StartTransactionCommand();
-	if ((stored = raft_failover_slot_find(NameStr(failover_slot->name))) == NULL || stored->created != failover_slot->created)
+	if ((stored = raft_failover_slot_find(NameStr(failover_slot->name))) == NULL ||
+		stored->created != failover_slot->created)
 		elog(ERROR, "replication slot \"%s\" was dropped while in use", NameStr(failover_slot->name));
 	*failover_slot = *stored;
-	if (is_last ? flushed > failover_slot->confirmed : raft_index_at(flushed) > failover_slot->reached || stream.reader.n_padding > 0)
+	if (is_last ? flushed > failover_slot->confirmed :
+		raft_index_at(flushed) > failover_slot->reached || stream.reader.n_padding > 0)
 	{
 		RaftProposalResult result =
 			raft_failover_slot_propose(failover_slot, RAFT_FAILOVER_SLOT_ADVANCE, flushed,

@@ -202,8 +202,8 @@ extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
 extern void raft_maintenance_request(RaftGroup *group);
 
 /*
- * A callback that does some maintenance in transactions of its own.  If "failure" is not NULL, the previous
- * call has raised that error, and the callback records it instead.
+ * A callback that does some maintenance in transactions of its own.  If "failure" is not NULL, an earlier
+ * attempt has raised that error, and the callback records it instead.
  */
 typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
 

@@ -48,8 +48,8 @@
 #define DEFER_FACTOR	2
 
 /*
- * On a follower, a build gives way to new unique indexes only this often.  Otherwise a long build would
- * never finish while, for example, there is the periodic refresh of a materialized view.
+ * A build gives way to new unique indexes on a follower only this often.  Otherwise a long build might
+ * never finish, for example if a materialized view is refreshed periodically.
  */
 #define MAX_PREEMPTIONS	3
 

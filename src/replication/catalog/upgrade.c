@@ -9,7 +9,7 @@
  * could not use the group's catalog rows, even within one major version.  Therefore:
  *
  *	1. The upgraded node records that it has other OIDs, and refuses entries with catalog rows.
- *	   This rule alone keeps the nodes from diverging silently.
+ *	   This rule alone prevents the nodes from diverging silently.
  *	2. It tells its peers when it connects to them, and they store that in raft.peers.  A leader
  *	   that knows of such a member, or is one itself, refuses DDL.
  *	3. Once all members have the leader's major version, the leader performs an "alignment": it
@@ -111,12 +111,12 @@ raft_upgrade_confirm(bool is_upgraded)
 {
 	RaftApplied applied;
 
-	raft_in_doubt_hooks->release_local_prepared();	/* we are about to lock all tables */
+	raft_in_doubt_hooks->release_local_prepared();	/* needed because we are about to lock all tables */
 
 	/*
 	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create them
-	 * again.  They get OIDs that other nodes do not have, so a node that did not have any counts as
-	 * upgraded.
+	 * again.  They get OIDs that other nodes do not have, so we treat a node as upgraded if any trigger was
+	 * missing.
 	 */
 	foreach_oid(table, raft_tables_to_replicate())
 		is_upgraded |= raft_replicated_begin(table);
@@ -164,8 +164,8 @@ typedef struct Members
 /*
  * Returns whether the members of the active configuration have this node's OIDs and major version.
  *
- * The information comes from raft.peers.  So a member that is down counts as it was at its last
- * start, and a member that we have never met counts as being like this node.
+ * The information comes from raft.peers.  So for a member that is down, we use its state at its last start,
+ * and we assume that a member that we have never met is like this node.
  */
 static Members
 survey_members(RaftGroup *group)
@@ -193,10 +193,10 @@ survey_members(RaftGroup *group)
 }
 
 /*
- * Takes the lock that keeps DDL (mode ShareLock) from committing at the same time as an
- * "alignment" (mode ExclusiveLock), the transaction that sends all of the leader's catalog rows
- * after pg_upgrade.  Without the lock, an alignment would undo DDL that precedes it in the log but
- * is not visible to its MVCC snapshot.
+ * Takes the lock that prevents DDL (mode ShareLock) from committing at the same time as an "alignment"
+ * (mode ExclusiveLock), the transaction that sends all of the leader's catalog rows after pg_upgrade.
+ * Without the lock, an alignment would undo DDL that precedes it in the log but is not visible to its MVCC
+ * snapshot.
  *
  * The lock is on subobject 1 of schema "raft".  PostgreSQL itself never locks a subobject of a
  * schema.

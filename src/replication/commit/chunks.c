@@ -8,11 +8,10 @@
  * sessions can commit between them.  Only a few chunks are "in flight", that is appended but not
  * yet processed by this node's applier, at any time, so that no other commit has to wait long.
  *
- * The chunks have no effect until the transaction's final entry refers to them.  That entry is
- * committed only if this node has been the leader ever since the transaction began to write
- * (order/order.h), so in every log it comes after all of its chunks.  If the node worker has
- * meanwhile released the chunks to free space in the log, it refuses further chunks and the final
- * entry (worker/chunks.c).
+ * The chunks have no effect until the transaction's final entry refers to them.  That entry is committed
+ * only if this node has been the leader ever since the transaction began to write (order/order.h), so in
+ * every log it comes after all of its chunks.  If the node worker has released the chunks to free space in
+ * the log, it refuses further chunks and the final entry (worker/chunks.c).
  *
  *-------------------------------------------------------------------------
  */

@@ -47,8 +47,8 @@ extern bool raft_chunks_are_too_large(void);
 extern void raft_chunks_announce_commit(void);
 
 /*
- * Returns raft_chunks_stream() for COMMIT, which cannot begin again.  So from now on, the stream
- * raises ERROR 54000 as soon as the log gives up the chunks.
+ * Like raft_chunks_stream(), but for COMMIT, which cannot start the encoding over.  So from now on, the
+ * stream raises ERROR 54000 as soon as the node worker gives up the transaction's chunks.
  */
 extern RaftStream *raft_chunks_commit_stream(void);
 
@@ -62,12 +62,12 @@ extern void raft_chunks_check_size(uint64 size);
  * Ends the encoding of the write set. Afterwards raft_chunks_stream() holds the payload of the
  * transaction's final entry.
  *
- * If no chunks were sent and the write set fits into one entry, with room for raft_pg.request_id,
- * it stays in the stream. Otherwise this sends the remaining chunks, waits until this node's
- * applier has processed all of them, and leaves only a segment that refers to the chunks. Raises
- * ERROR 54000 if the node worker has given up the chunks for lack of space in the log, and other
- * errors if the transaction can no longer commit. Call this before registering the pending commit,
- * while an error still means that the transaction had no effect.
+ * If no chunks were sent and the write set fits into one entry, with room for raft_pg.request_id, it stays
+ * in the stream.  Otherwise this sends the remaining chunks, waits until this node's applier has processed
+ * all of them, and leaves only a segment that refers to the chunks.  Raises ERROR 54000 if the node worker
+ * has given up the chunks because the log is full, and other errors if the transaction can no longer
+ * commit.  Call this before registering the pending commit, while an error still means that the transaction
+ * had no effect.
  */
 extern void raft_chunks_finish(void);
 

@@ -37,9 +37,9 @@ extern void raft_commit_note_notify(void);
 extern void raft_commit_before_statement(const Node *statement);
 
 /*
- * Does steps 1 to 4 of a commit for a statement of two-phase commit, whose kind "committer" gives.
- * Call it just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or
- * XACT_EVENT_PRE_PREPARE, with a commit lock.  "has_ddl" keeps the entry out of commit groups.
+ * Does steps 1 to 4 of a commit (see commit.c) for a statement of two-phase commit.  committer->kind says
+ * which statement it is.  Call this just before raft_commit_xact_event() gets XACT_EVENT_PRE_COMMIT or
+ * XACT_EVENT_PRE_PREPARE, while holding a commit lock.  "has_ddl" keeps the entry out of commit groups.
  * "padding" is as for raft_proposals_put_waiting().
  *
  * Returns the index of the entry, or of a later one in its commit group.  From then until the
@@ -60,8 +60,8 @@ extern bool raft_commit_needs_entry(void);
 extern void raft_commit_begin_unknown_outcome(void);
 
 /*
- * Undoes that, once it is certain whether the transaction takes effect.  Does nothing unless the first
- * function has installed the topmost error context callback.
+ * Undoes raft_commit_begin_unknown_outcome(), once it is certain whether the transaction takes effect.
+ * Does nothing unless that function has installed the topmost error context callback.
  */
 extern void raft_commit_end_unknown_outcome(void);
 
@@ -69,9 +69,9 @@ extern void raft_commit_end_unknown_outcome(void);
 
 /*
  * Encodes the transaction's changes into "stream", in the order of segments that catalog/entry.h
- * prescribes. Returns NULL if the transaction turns out to need no entry. Otherwise returns the
- * Raft group, holding a lock that keeps a Raft snapshot from being installed until the transaction
- * ends (order/commit_locks.h).  "catalogs" are the catalog changes that were not streamed.
+ * prescribes.  Returns NULL if the transaction turns out to need no entry.  Otherwise returns the Raft
+ * group, holding a lock that prevents a Raft snapshot from being installed until the transaction ends
+ * (order/commit_locks.h).  "catalogs" are the catalog changes that were not streamed.
  */
 extern RaftGroup *raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs);
 

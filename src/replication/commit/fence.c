@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * fence.c
- *	  The session's side of the write fence: keeps a transaction from starting to write while it
- *	  would not be able to commit.
+ *	  The session's side of the write fence: prevents a transaction from starting to write while it would
+ *	  not be able to commit.
  *
  * A leader accepts commits only while its write fence is lifted (order/order.h), that is, after it
  * has applied everything that earlier leaders committed, and all orphans.  That takes a moment.  A
@@ -90,7 +90,7 @@ refuse_old(void)
 /* The group for whose write fence this session is waiting, or NULL if it is not waiting. */
 static RaftGroup *awaited = NULL;
 
-/* An interim leader shows no leader (worker/transfer.c). */
+/* An interim leader, which is about to transfer the leadership, publishes no leader (worker/transfer.c). */
 bool
 raft_fence_holds_writers(RaftGroup *group)
 {
@@ -141,9 +141,9 @@ raft_fence_forget(void)
 }
 
 /*
- * Waits for the write fence to be lifted, with await_lifted(), which may also give up. Meanwhile
- * the wait is shown in shared memory, so that the launcher can cancel this session if the applier
- * needs one of its locks (apply/blockers.c).
+ * Waits for the write fence to be lifted, with await_lifted(), which may also give up.  We advertise the
+ * wait in shared memory, so that the launcher can cancel this session if the applier needs one of its locks
+ * (apply/blockers.c).
  */
 static void
 advertise_and_await_lifted(RaftGroup *group)
@@ -192,7 +192,10 @@ raft_fence_await(RaftGroup *group)
 		advertise_and_await_lifted(group);
 	fence = raft_order_fence(group);
 
-	/* A node whose workers are still exiting gives the SQLSTATE of one that has stopped. */
+	/*
+	 * If the node has been stopped but its workers are still exiting, report the same SQLSTATE as for a
+	 * stopped node.
+	 */
 	if (fence == RAFT_FENCE_RAISED && raft_my_group() == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * fence.h
- *	  The session's side of the write fence: keeps a transaction from starting to write while it
- *	  would not be able to commit.
+ *	  The session's side of the write fence: prevents a transaction from starting to write while it would
+ *	  not be able to commit.
  *
  *-------------------------------------------------------------------------
  */

@@ -10,7 +10,7 @@
  * has locked the table.  So the step before it waits, after its commit, and holds up nobody else.
  *
  * Nothing but speed depends on this, so the wait is limited.  An applier that is still missing the index
- * builds it when it needs it, and lags meanwhile (writeset/search_index.c).
+ * builds it when it needs it, and lags during the build (writeset/search_index.c).
  *
  *-------------------------------------------------------------------------
  */

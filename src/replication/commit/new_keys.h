@@ -12,12 +12,15 @@
 
 #include "access/xact.h"
 
-/* Notes whether the transaction has such an index.  Must follow raft_catalog_xact_event(). */
+/*
+ * Records whether the committing transaction has created a large unique index.  Must be called after
+ * raft_catalog_xact_event().
+ */
 extern void raft_new_keys_xact_event(XactEvent event);
 
 /*
- * Waits for the followers, if the transaction that has just committed had such an index.  Call this
- * when it has released its locks.  Raises no error: a cancel merely ends the wait.
+ * Waits for the followers, if the transaction that has just committed has created a large unique index.
+ * Call this when it has released its locks.  Raises no error: a cancel merely ends the wait.
  */
 extern void raft_new_keys_await_followers(void);
 

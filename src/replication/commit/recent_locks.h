@@ -27,7 +27,7 @@ extern List *raft_recent_locks_all(void);
 /* Declares that none of the current locks is recent.  This takes some locks of its own. */
 extern void raft_recent_locks_age(void);
 
-/* Makes all locks count as recent again.  Call this at least at the end of each transaction. */
+/* Makes all locks recent again.  Call this at least at the end of each transaction. */
 extern void raft_recent_locks_forget(void);
 
 #endif							/* RAFT_COMMIT_RECENT_LOCKS_H */

@@ -22,8 +22,9 @@
 extern void raft_repeated_after_statement(Node *statement);
 
 /*
- * Returns true if the transaction has run such statements, and the write fence would let it commit
- * an entry.  If the fence would not, as on a follower, they still succeed, but affect only this node.
+ * Returns true if the transaction has run statements that raft_repeated_after_statement() has remembered,
+ * and the write fence would let it commit an entry.  If the fence would not, as on a follower, they still
+ * succeed, but affect only this node.
  */
 extern bool raft_repeated_exists(void);
 

@@ -129,9 +129,9 @@ raft_xact_request_refuse(const RaftRequest *request)
 
 /*
  * Raises an ERROR if raft_pg.request_id was set longer ago than raft_pg.request_retention.
- * raft_resolve_request() may have reported this request id as aborted meanwhile. Only the id's row
- * in raft.requests would then keep this transaction from committing, and that row may have expired
- * by now.
+ * raft_resolve_request() may have reported this request id as aborted in the meantime.  Only the id's row
+ * in raft.requests would then prevent this transaction from committing, and that row may have expired by
+ * now.
  */
 static void
 check_duration(void)

@@ -58,9 +58,9 @@ extern void raft_xact_request_prepend(StringInfo entry);
 extern void raft_xact_request_check(void);
 
 /*
- * If the applier waits for this session, releases that lock and takes it again, behind those who wait for it.
- * To store the id of an earlier command, the applier may have queued behind a REINDEX or VACUUM FULL that
- * waits for us.  Call this while the commit waits.
+ * If the applier waits for this session, releases our lock on raft.requests and takes it again, behind
+ * those who wait for it.  To store the id of an earlier command, the applier may have queued behind a
+ * REINDEX or VACUUM FULL that waits for us.  Call this while the commit waits.
  */
 extern void raft_xact_request_unblock_applier(RaftGroup *group);
 
@@ -74,9 +74,10 @@ extern uint32 raft_xact_request_hash(void);
 extern void raft_xact_request_store_early(RaftIndex index, uint64 now);
 
 /*
- * With the right to commit, does what that has left undone, and deletes the expired rows that are due
- * for n_requests new ones.  Returns true, also if no request id is set.  If the id already has a row that
- * has not expired, returns false and sets *request to the result of that earlier request.
+ * Called once the session has the right to commit.  Stores the request id unless
+ * raft_xact_request_store_early() has done so, and deletes as many expired rows as are due for n_requests
+ * new ones.  Returns true, also if no request id is set.  If the id already has a row that has not expired,
+ * returns false and sets *request to the result of that earlier request.
  */
 extern bool raft_xact_request_store(RaftIndex index, uint64 now, int n_requests, RaftRequest *request);
 

@@ -58,7 +58,10 @@ static struct
 	/* The sequences among the locks that are no longer recent (recent_locks.h). */
 	List	   *older;
 
-	/* How many of these we have added to the ring, and what RaftFetched.listed was before that. */
+	/*
+	 * How many sequences of "older" we have passed to raft_fetched_add(), and what RaftFetched.listed was
+	 * before that.
+	 */
 	int			n_added;
 	uint64		listed;
 
@@ -88,8 +91,8 @@ static uint64 count_listed(void);
  * ready if it leads and this session has seen its write fence lifted in this term, which shows that
  * it has applied everything that earlier leaders committed.
  *
- * The first time that it finds the node ready in a term, this discards the values that the session
- * has cached for sequences with CACHE, since another leader may have handed those out meanwhile.
+ * The first time that it finds the node ready in a term, this discards the values that the session has
+ * cached for sequences with CACHE, since another leader may have handed those out in the meantime.
  */
 static RaftTerm
 ready_term(RaftGroup *group)
@@ -269,8 +272,9 @@ sequences_among(const List *relations)
 }
 
 /*
- * Adds the sequences among the recent locks to transaction.older, so that later statements need not
- * look at these locks again.  Any mode counts, since we would not notice a further one.
+ * Adds the sequences among the recent locks to transaction.older, so that later statements need not look at
+ * these locks again.  We take locks of any mode, since we would not notice if a relation were locked in a
+ * further mode later.
  */
 static void
 age_locks(void)
@@ -448,15 +452,16 @@ struct RaftFetched
 	uint64		added;			/* total number of OIDs ever added to the ring */
 	uint64		sent;			/* number of OIDs, from the first ever added, whose sequences a
 								 * committed transaction has sent */
-	uint64		listed;			/* likewise, those that raft_fetched_list() has returned */
+	uint64		listed;			/* number of OIDs, from the first ever added, that raft_fetched_list() has
+								 * returned */
 	Oid			ring[RING_SIZE];
 	uint16		hints[RING_HINTS];	/* where an OID with this hash was last stored in "ring" */
 };
 
 /*
- * The shared ring from which raft_fetched_list() has returned sequence OIDs to the current
- * transaction (NULL = none), and how many OIDs had been added to it by then. Once the transaction
- * has committed, that many OIDs count as sent.
+ * The shared ring from which raft_fetched_list() has returned sequence OIDs to the current transaction
+ * (NULL = none), and how many OIDs had been added to it by then.  Once the transaction has committed, that
+ * many OIDs are considered sent.
  */
 static RaftFetched *listed = NULL;
 static uint64 listed_up_to;

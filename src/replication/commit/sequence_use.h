@@ -21,9 +21,9 @@
 extern void raft_sequence_use_at_query(void);
 
 /*
- * Records that the transaction is about to write this table. For a permanent table, unless the
- * write is local, that counts as possible use of a sequence, since an identity column gets its
- * values without a call of nextval().
+ * Records that the transaction is about to write this table.  For a permanent table, unless the write is
+ * local, we treat that as a possible use of a sequence, since an identity column gets its values without a
+ * call of nextval().
  */
 extern void raft_sequence_use_at_write(Oid table);
 

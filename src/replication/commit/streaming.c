@@ -118,12 +118,11 @@ raft_streaming_forget(void)
 /*
  * Returns true if a follower may apply this table's rows before the transaction commits.
  *
- * Updates and deletions need a unique key: among equal rows, a follower might otherwise pick a
- * different one than the session has locked.  Values whose encoding can vary are excluded, too,
- * because no lock keeps a role from being dropped, or a composite type from being altered, before
- * the commit.  The result is also false if all of the table's rows must be sent
- * (raft_writeset_replace()), if adoption keeps the transaction's writes local, and in parallel
- * mode.
+ * Updates and deletions need a unique key: among equal rows, a follower might otherwise pick a different
+ * one than the session has locked.  Values whose encoding can vary are excluded, too, because no lock
+ * prevents a role from being dropped, or a composite type from being altered, before the commit.  The
+ * result is also false if all of the table's rows must be sent (raft_writeset_replace()), if adoption keeps
+ * the transaction's writes local, and in parallel mode.
  */
 static bool
 is_streamable(Relation table, const RaftTableWrites *writes)
@@ -135,11 +134,11 @@ is_streamable(Relation table, const RaftTableWrites *writes)
 }
 
 /*
- * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the
- * rows of a table that the transaction wrote earlier. That order matters if an index of either
- * table calls a user-defined function, which might read the other table.  A new table has no
- * capture triggers yet, so only pgstat knows that it was written.  A redefined table counts as
- * written earlier (writeset/table_order.c).  Otherwise events never overtake each other.
+ * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the rows of
+ * a table that the transaction wrote earlier.  That order matters if an index of either table calls a
+ * user-defined function, which might read the other table.  A new table has no capture triggers yet, so
+ * only pgstat knows that it was written.  A redefined table is treated as written earlier
+ * (writeset/table_order.c).  Otherwise events never overtake each other.
  */
 static bool
 must_keep_order(const RaftTableWrites *writes)

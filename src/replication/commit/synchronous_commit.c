@@ -45,8 +45,8 @@ await_synchronous_standbys(void)
 }
 
 /*
- * Returns true if the database has a logical slot that does not belong to the group.  The readers
- * of the group's slots flush the WAL themselves.
+ * Returns true if the database has a logical slot that is not a failover slot.  The readers of failover
+ * slots flush the WAL themselves.
  */
 static bool
 has_local_slot(void)
@@ -86,9 +86,9 @@ raft_synchronous_commit_visible(RaftIndex index)
 }
 
 /*
- * Waits until a majority of the database's group has applied the entry, or with 0 all that are ready,
- * and returns true.  Returns false after a request to cancel or to terminate, or if this node no
- * longer leads, and so cannot learn of that.
+ * Waits until a majority of the database's group has applied the entry, and returns true.  An index of 0
+ * stands for the last entry that is committed here.  Returns false after a request to cancel or to
+ * terminate, or if this node no longer leads, and so cannot learn what the others have applied.
  */
 static bool
 await_majority(Oid database, RaftIndex index)

@@ -15,8 +15,8 @@
 
 /*
  * Asks the other members whether their servers have the files and libraries of the extensions that the
- * transaction has created or updated, and waits for the answers.  Raises ERROR 55000 if a member does not
- * have something.  Witnesses are not asked, and members that do not answer are ignored.
+ * transaction has created or updated, and waits for the answers.  Raises ERROR 55000 if a member is missing
+ * any of them.  Witnesses are not asked, and members that do not answer are ignored.
  */
 extern void raft_libraries_require(const RaftChanges *changes);
 

@@ -32,8 +32,8 @@ extern bool raft_roles_has_password(Node *statement);
 extern void raft_roles_utility(const RaftUtility *call);
 
 /*
- * Does the same for a query that has updated pg_database with this command id, and has finished.  Makes
- * its changes visible to our own later commands.
+ * Like raft_roles_utility(), but for a finished query that has updated pg_database with this command id.
+ * Makes its changes visible to our own later commands.
  */
 extern void raft_roles_after_update(CommandId command);
 
@@ -52,7 +52,7 @@ extern bool raft_roles_are_changed(void);
 
 /*
  * Transaction callback: before the commit, waits until no other database whose properties the transaction
- * has changed is being copied, and keeps copies out from then on.  Must precede raft_roles_encode().
+ * has changed is being copied, and prevents such copies from then on.  Must precede raft_roles_encode().
  */
 extern void raft_roles_xact_event(XactEvent event);
 

@@ -31,7 +31,7 @@ static const struct
 {
 	Oid			oid;
 	int			n_keys;
-	Size		offset;			/* of the first of these columns */
+	Size		offset;			/* offset of the first of these columns */
 }			catalogs[RAFT_SHARED_CATALOGS] = {
 	[RAFT_SHARED_ROLES] = {AuthIdRelationId, 1, 0},
 	[RAFT_SHARED_MEMBERSHIPS] = {AuthMemRelationId, 2, offsetof(FormData_pg_auth_members, roleid)},

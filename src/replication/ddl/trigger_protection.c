@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * trigger_protection.c
- *	  Keeps DDL from dropping or disabling the capture triggers, which record the writes to
- *	  replicated tables.
+ *	  Prevents DDL from dropping or disabling the capture triggers, which record the writes to replicated
+ *	  tables.
  *
  * Without the capture triggers (writeset/replicated_tables.h), only this node would have a table's
  * writes, so statements that would drop or disable these triggers are refused.

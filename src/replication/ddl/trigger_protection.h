@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * trigger_protection.h
- *	  Keeps DDL from dropping or disabling the capture triggers, which record the writes to
- *	  replicated tables.
+ *	  Prevents DDL from dropping or disabling the capture triggers, which record the writes to replicated
+ *	  tables.
  *
  *-------------------------------------------------------------------------
  */

@@ -5,14 +5,14 @@
  *
  * The update reaches other nodes as catalog rows, like any DDL.  Two things are special.
  *
- * First, an old library cannot work with the new version, so all members must have the new one.
- * That check only protects availability: a member that goes back just after it has answered, or
- * that joins later, refuses the entry or the snapshot by raft_tables_check().
+ * First, an old library cannot work with the new version, so all members must have the new one.  That check
+ * only protects availability: a member that goes back to an old library just after it has answered, or that
+ * joins later, refuses the entry or the snapshot by raft_tables_check().
  *
- * Second, the script may lock tables, such as raft.applied and raft.requests, that are written when
- * an entry takes effect.  Our COMMIT waits for all earlier entries, so it must not hold these locks
- * meanwhile.  Others then use the old definitions, which is harmless: a script may add columns and
- * tables, but cannot rewrite a table (check_own_table() in catalog/files.c).
+ * Second, the script may lock tables, such as raft.applied and raft.requests, that are written when an
+ * entry takes effect.  Our COMMIT waits for all earlier entries, so it must not hold these locks during
+ * that wait.  Others then use the old definitions, which is harmless: a script may add columns and tables,
+ * but cannot rewrite a table (check_own_table() in catalog/files.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -93,9 +93,9 @@ try_lock_all(const List *relations)
  * Checks the members, and locks our tables and views, so that the script will not have to wait.
  * Returns their OIDs.
  *
- * A reader, such as a monitoring session, may keep its lock for hours.  If we stood in the lock's
- * queue meanwhile, logins and commits would wait behind us.  WaitForLockers() does not queue.
- * After such a wait the members are asked again, because one may have gone back meanwhile.
+ * A reader, such as a monitoring session, may keep its lock for hours.  If we waited in the lock's queue,
+ * logins and commits would wait behind us.  WaitForLockers() does not queue.  After such a wait the members
+ * are asked again, because one may have gone back to an old library in the meantime.
  */
 static List *
 lock_for_script(RaftGroup *group)
@@ -130,9 +130,9 @@ lock_for_script(RaftGroup *group)
 }
 
 /*
- * Takes back the locks that raft_update_weaken_locks() has given up.  All later commits wait for
- * us now, so a reader that has come in between must not keep us forever.  One that waits for our
- * entry at a read barrier fails in raft_check_not_blocking_applier().  If we give up on another, the
+ * Takes back the locks that raft_update_weaken_locks() has given up.  All later commits wait for us now, so
+ * a reader that has come in between must not keep us forever.  A reader that waits for our entry at a read
+ * barrier fails in raft_check_not_blocking_applier().  If we give up waiting for any other reader, the
  * applier executes our entry, and apply/blockers.c ends that reader.
  */
 void
@@ -152,9 +152,9 @@ raft_update_lock(const List *tables)
 }
 
 /*
- * Replaces each AccessExclusiveLock on our tables by a lock that still keeps VACUUM away.  Writers
- * of a replicated table must keep waiting too, or their rows would follow ours in the log with the
- * old columns.  A ShareLock, which CREATE INDEX takes, is not affected.
+ * Replaces each AccessExclusiveLock on our tables by a lock that still blocks VACUUM.  Writers of a
+ * replicated table must keep waiting too, or their rows would follow ours in the log with the old columns.
+ * A ShareLock, which CREATE INDEX takes, is not affected.
  */
 List *
 raft_update_weaken_locks(void)
@@ -218,7 +218,7 @@ raft_update_utility(const RaftUtility *call)
 	if (is_update)
 		raft_tables_check();
 
-	/* Keep only the locks that the script has taken, too. */
+	/* Keep only those of our locks that the script has also taken. */
 	foreach_oid(relation, relations)
 		UnlockRelationOid(relation, AccessExclusiveLock);
 }

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * dispatch.c
- *	  The applier's side: decides which rows go to index workers, queues them, and waits.
+ *	  The applier's side of index workers: decides which rows go to index workers, queues them, and waits.
  *
- * Handing a row over costs processor time, which pays only if the applier has much to do.  So it
- * inserts all entries itself, and measures them, until they have cost HAND_OVER_US in this transaction
- * or the last.
+ * Passing a row to a worker costs processor time, which pays only if the applier has much to do.  So the
+ * applier inserts all index entries itself, and measures their cost, until they have cost HAND_OVER_US in
+ * this transaction or the last.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,19 +32,23 @@
 #define GROW_US			1000
 #define BACKLOG_US		10000
 
-/* Even the costliest jobs are queued so deep for each worker, since each wait costs wake-ups. */
+/*
+ * The applier does not wait until more than this many jobs are queued for each worker, however costly they
+ * are, since each wait costs wake-ups.
+ */
 #define BACKLOG_JOBS	6
 
-/* How long the applier waits for its first worker, before it goes on without for the time being. */
+/* How long the applier waits for its first worker, before it goes on without workers for the time being. */
 #define START_WAIT_MS	10
 
 /*
- * A round ends after so long.  While one worker empties a GIN index's pending list, the others go on
- * filling it, and faster.  In a large transaction, each such job would take longer than the last.
+ * A round (see pool.h) ends after this many milliseconds.  While one worker empties a GIN index's pending
+ * list, the others go on filling it, and faster.  Without this limit, each such job in a large transaction
+ * would take longer than the last.
  */
 #define ROUND_MS		250
 
-/* The workers have failed if they keep the applier waiting for so long. */
+/* We consider the workers failed if they keep the applier waiting for this many milliseconds. */
 #define STALL_MS		30000
 
 struct RaftDelegation
@@ -66,8 +70,8 @@ static struct
 {
 	bool		is_allowed;
 	bool		is_used;
-	double		cost;			/* of the entries in delegated indexes, whoever has made them */
-	double		previous_cost;	/* that of the last transaction */
+	double		cost;			/* time spent on the entries of delegated indexes, by the applier or by workers */
+	double		previous_cost;	/* the same for the last transaction */
 }			transaction;
 
 /* The current round or, if it has no tables, the next. */
@@ -98,7 +102,7 @@ create_pool(void)
 	return true;
 }
 
-/* Begins a round if a worker is there, which then cannot be the last to leave. */
+/* Begins a round if the pool has a worker.  During the round, the last worker cannot leave the pool. */
 static bool
 try_begin_round(void)
 {
@@ -115,7 +119,8 @@ begin_round(void)
 {
 	RaftTime	deadline;
 
-	transaction.is_used = true; /* even a lack of shared memory must cost only the workers */
+	transaction.is_used = true; /* set first, so that even running out of shared memory only makes us retry
+								 * without workers */
 	if (pool == NULL && !create_pool())
 		return false;
 	if (try_begin_round())
@@ -173,7 +178,10 @@ publish_jobs(void)
 		(n_jobs > BACKLOG_JOBS * n_workers && raft_exceeds(backlog / Max(n_workers, 1), BACKLOG_US)) ? backlog : 0;
 }
 
-/* Returns raft_pool_has_reached(), and if that is false, asks to be woken.  Raises workers' errors. */
+/*
+ * Returns raft_pool_has_reached().  If that is false, asks the workers to wake us when it becomes true.
+ * Raises an ERROR if a worker has failed.
+ */
 static bool
 has_reached(int64 goal, RaftTime deadline)
 {
@@ -193,7 +201,10 @@ has_reached(int64 goal, RaftTime deadline)
 	return is_reached;
 }
 
-/* Returns the table whose jobs have cost most in this round.  Not inlined, or gcc warns of longjmp. */
+/*
+ * Returns the table whose jobs have cost most in this round.  This must not be inlined, or gcc warns about
+ * longjmp().
+ */
 static pg_noinline Oid
 costliest_table(void)
 {
@@ -205,7 +216,7 @@ costliest_table(void)
 }
 
 /*
- * Waits until raft_pool_has_reached() this goal.  Back pressure charges the time to the round's
+ * Waits until raft_pool_has_reached() is true for this goal.  Back pressure charges the time to the round's
  * costliest table, which need not be the one that the applier is writing.
  */
 static void
@@ -324,8 +335,8 @@ can_delegate(Relation index)
 }
 
 /*
- * A transaction that has truncated the table, or built or invalidated one of its indexes, has a lock
- * that keeps the workers out.  They would not see the new files anyway.
+ * A transaction that has truncated the table, or built or invalidated one of its indexes, has a lock that
+ * would block the workers.  They would not see the new files anyway.
  */
 RaftDelegation *
 raft_delegation_begin(ResultRelInfo *table, RaftInserter *inserter, const char *settings)

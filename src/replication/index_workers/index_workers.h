@@ -19,21 +19,24 @@
 extern void raft_index_workers_allow(void);
 
 /*
- * Waits until the workers have indexed all rows that were handed over.  Raises an ERROR if one has
+ * Waits until the workers have indexed all rows that we have passed to them.  Raises an ERROR if one has
  * failed, and does so again at each call until raft_index_workers_stop().
  */
 extern void raft_index_workers_wait(void);
 
 /*
- * Waits likewise, and hands over no further rows.  Call this before the commit, and before changing
- * anything but rows, since workers see no uncommitted catalogs.
+ * Waits like raft_index_workers_wait(), and passes no further rows to the workers.  Call this before the
+ * commit, and before changing anything but rows, since workers see no uncommitted catalogs.
  */
 extern void raft_index_workers_forbid(void);
 
-/* Returns true if rows were handed over since raft_index_workers_allow(). */
+/* Returns true if rows were passed to workers since raft_index_workers_allow(). */
 extern bool raft_index_workers_are_used(void);
 
-/* Forbids and terminates this process's workers, without waiting.  Call this after an abort. */
+/*
+ * Like raft_index_workers_forbid(), but terminates this process's workers instead of waiting for them.
+ * Call this after an abort.
+ */
 extern void raft_index_workers_stop(void);
 
 /* Returns the blocks of 512 bytes that the workers have read from a device since the last call. */
@@ -52,14 +55,17 @@ extern RaftDelegation *raft_delegation_begin(ResultRelInfo *table, RaftInserter 
 											 const char *settings);
 
 /*
- * Gives a stored row version its entries in these indexes: at once, or by a worker if that pays.
- * "expects_garbage" is as in raft_inserter_update().  May wait, and fail, like
+ * Inserts the entries for a stored row version into the delegated indexes, either at once or, if that is
+ * faster, through a worker.  "expects_garbage" is as in raft_inserter_update().  May wait, and fail, like
  * raft_index_workers_wait().
  */
 extern void raft_delegation_insert(RaftDelegation *delegation, TupleTableSlot *row,
 								   bool expects_garbage);
 
-/* Completes this index, and gives it back to the inserter, so that the applier can search it. */
+/*
+ * Waits until this index has all its entries, and gives it back to the inserter, so that the applier can
+ * search it.
+ */
 extern void raft_delegation_exclude(RaftDelegation *delegation, Oid index);
 
 /* --- for other processes --- */

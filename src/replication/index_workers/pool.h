@@ -3,8 +3,8 @@
  * pool.h
  *	  The shared memory of an applier and its index workers.  Private to this folder.
  *
- * A job is one row version.  A round lasts from the first job until the applier waits for all of
- * them; it lies within one of the applier's transactions.  Costs are in microseconds.
+ * A job is the indexing of one row version.  A round lasts from the first job until the applier waits for
+ * all of them; it lies within one of the applier's transactions.  Costs are in microseconds.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,13 +16,19 @@
 #include "storage/latch.h"
 #include "storage/spin.h"
 
-/* The room for a round's jobs that no worker has claimed, for its tables, and for their details. */
+/*
+ * The capacity of a pool: for a round's jobs that no worker has claimed, for its tables, and for their
+ * details.
+ */
 #define RAFT_POOL_JOBS			4096
 #define RAFT_POOL_TABLES		16
 #define RAFT_POOL_INDEXES		64
 #define RAFT_POOL_SETTINGS		4096
 
-/* A worker is woken for, and claims, jobs of this total cost, or else this many. */
+/*
+ * We wake a worker when the unclaimed jobs reach this total cost or this number, and a worker claims that
+ * much at a time.
+ */
 #define RAFT_CLAIM_US			200
 #define RAFT_CLAIM_JOBS			128
 
@@ -31,7 +37,7 @@ typedef struct RaftPoolJob
 	ItemPointerData tid;
 	uint8		table;			/* position in RaftPool.tables */
 	bool		expects_garbage;
-	uint32		cost;			/* an estimate, at least 1 */
+	uint32		cost;			/* estimated time for the job, at least 1 */
 } RaftPoolJob;
 
 /* A table that has jobs in the current round.  It is constant until the round ends. */
@@ -51,14 +57,14 @@ typedef struct RaftPool
 	uint64		round;			/* the number of the current round; 0 = none */
 	uint64		queued;			/* count of all jobs so far */
 	uint64		claimed;		/* count of those that a worker has claimed */
-	int64		backlog;		/* the cost of the others */
-	int64		wake_at;		/* the applier waits for raft_pool_has_reached() this; -1 = no */
+	int64		backlog;		/* total cost of the unclaimed jobs */
+	int64		wake_at;		/* the goal of raft_pool_has_reached() for which the applier waits; -1 = none */
 	bool		has_failed;		/* a job will never be done */
 
 	/* sets of workers, with a bit for each */
 	uint64		attached;
 	uint64		sleeping;
-	uint64		working;		/* they have claimed jobs that are not done */
+	uint64		working;		/* the workers that have claimed jobs and not finished them */
 	Latch	   *latches[RAFT_MAX_INDEX_WORKERS];
 
 	Latch	   *applier;
@@ -69,7 +75,10 @@ typedef struct RaftPool
 
 StaticAssertDecl(RAFT_MAX_INDEX_WORKERS <= 64, "a set of workers must fit into a uint64");
 
-/* Returns true if the backlog is at most "goal"; for 0, if all jobs are done.  Hold the mutex. */
+/*
+ * Returns true if the backlog is at most "goal"; for 0, if all jobs are done.  The caller must hold the
+ * mutex.
+ */
 static inline bool
 raft_pool_has_reached(const RaftPool *pool, int64 goal)
 {
@@ -92,7 +101,7 @@ typedef struct RaftTableHints
 	pg_atomic_uint64 serial_until;	/* a RaftTime before which the table gets no workers */
 } RaftTableHints;
 
-/* Returns the hints for a table of this database.  A few tables share theirs. */
+/* Returns the hints for a table of this database.  Several tables can share the same hints. */
 extern RaftTableHints *raft_table_hints(Oid table);
 
 /* Updates hints->cost for a job that has begun at "start", and returns raft_now(). */

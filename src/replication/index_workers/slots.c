@@ -3,9 +3,9 @@
  * slots.c
  *	  Starts and ends index workers, within one limit for the whole server.
  *
- * Each worker occupies one of the first raft_pg.max_index_workers slots here.  The appliers that have
- * lately wanted more workers may each have an equal share of them, so a single busy one can have all.  A
- * worker beyond its applier's share exits.
+ * Each worker occupies one of the first raft_pg.max_index_workers slots here.  The slots are shared equally
+ * among the appliers that have recently wanted more workers, so a single busy applier can have all of them.
+ * A worker beyond its applier's share exits.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,15 +19,18 @@
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 
-/* By default there may be so many more workers than processors, since some wait for the disk. */
+/* By default we allow this many more workers than there are processors, since some workers wait for the disk. */
 #define EXTRA_WORKERS		8
 
-/* An applier has a share of the slots for so long after it has last wanted a worker. */
+/* An applier has a share of the slots for this many milliseconds after it has last wanted a worker. */
 #define DEMAND_MS			2000
 
 #define HINT_BUCKETS		4096
 
-/* How long an applier starts no worker after looking for a slot in vain, and after a failed start. */
+/*
+ * An applier starts no worker for this long after it has found no free slot, or after a worker has failed
+ * to start.
+ */
 #define NO_SLOT_DELAY_MS	50
 #define NO_START_DELAY_MS	10000
 
@@ -81,8 +84,9 @@ raft_table_hints(Oid table)
 }
 
 /*
- * Keeps a moving average of the elapsed time, so that waits for the disk count.  One job can raise
- * it only so far, or a process that loses its processor for a moment would make any index look costly.
+ * Keeps a moving average of the elapsed time, so that waits for the disk count.  We limit how far one job
+ * can raise the average.  Otherwise a process that loses its processor for a moment would make any index
+ * look costly.
  */
 RaftTime
 raft_table_hints_measure(RaftTableHints *hints, RaftTime start)

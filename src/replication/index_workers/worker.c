@@ -34,12 +34,18 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* After so long without a job, a worker closes its tables; yields its slot if none is free; exits. */
+/*
+ * After these times without a job, a worker closes its tables, gives up its slot if no other is free, and
+ * exits, respectively.
+ */
 #define CLOSE_AFTER_MS		10
 #define YIELD_AFTER_MS		1000
 #define EXIT_AFTER_MS		10000
 
-/* A table at which a worker has had an error gets no workers for so long; less after a lock conflict. */
+/*
+ * After a worker has had an error on a table, that table gets no workers for this long, or for a shorter
+ * time after a lock conflict.
+ */
 #define SERIAL_MS			60000
 #define LOCKED_MS			1000
 
@@ -62,7 +68,10 @@ static RaftPoolMember me;
 static uint64 my_round = 0;
 static OpenTable tables[RAFT_POOL_TABLES];
 
-/* The table as whose owner we run, or NULL, with the state to restore and memory for that time. */
+/*
+ * The table whose owner we have become, or NULL; the state to restore afterwards; and a memory context for
+ * that time.
+ */
 static OpenTable *entered = NULL;
 static RaftSelf self;
 static MemoryContext entered_context;
@@ -74,9 +83,9 @@ static bool has_read = false;
 /* --- tables --- */
 
 /*
- * Keeps a function of an index from getting a wrong result.  A worker would not see the applier's rows, and
- * the applier might use an index that does not have entries.  The function may catch our error, so
- * index_row() raises it again.
+ * Prevents a function of an index from getting a wrong result when it reads a table.  A worker would not
+ * see the applier's rows, and the applier might use an index in which entries are still missing.  The
+ * function may catch our error, so index_row() raises it again.
  */
 void
 raft_index_workers_before_read(void)
@@ -89,9 +98,9 @@ raft_index_workers_before_read(void)
 }
 
 /*
- * Locks a relation without waiting.  The applier has the same lock, so whoever is in our way waits
- * for the applier, and the deadlock detector does not know that this waits for us.  We must not
- * set lock_timeout instead: a function could catch that error, and return another value.
+ * Locks a relation without waiting.  The applier has the same lock, so whoever is in our way waits for the
+ * applier, and the deadlock detector does not know that the applier waits for us.  We must not set
+ * lock_timeout instead: a function could catch that error, and return another value.
  */
 static Oid
 lock_at_once(Oid relation)
@@ -194,9 +203,9 @@ begin_transaction(uint64 round)
 /*
  * Inserts the index entries of one row version.
  *
- * The applier may abort at any moment, and VACUUM could then give the TID to another row.  But it
- * needs a cleanup lock for that, which our pin on the page prevents until the entries are there for
- * it to remove.  The xmin tells us whether it has come first.
+ * The applier may abort at any moment, and VACUUM could then give the TID to another row.  But VACUUM needs
+ * a cleanup lock for that, which our pin on the page prevents until the entries are there for it to remove.
+ * The row's xmin tells us whether VACUUM has come first.
  */
 static void
 index_row(OpenTable *table, RaftPoolJob *job)
@@ -352,7 +361,7 @@ serve(void)
 	}
 }
 
-/* Logs the current error, and keeps workers from its table for a while. */
+/* Logs the current error, and makes appliers use no workers for the current table for a while. */
 static void
 give_up(void)
 {

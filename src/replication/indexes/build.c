@@ -327,7 +327,10 @@ raft_index_table_is_large(Relation table)
 	return raft_exceeds(RelationGetNumberOfBlocks(table), RAFT_QUICK_PAGES);
 }
 
-/* The applier's time for indexes runs out much earlier with GIN or HNSW, and with a function at any size. */
+/*
+ * We also consider small tables, because the applier's time for indexes runs out much earlier with GIN or
+ * HNSW, and can run out at any size with a user's function.
+ */
 bool
 raft_index_may_be_slow(Oid oid)
 {

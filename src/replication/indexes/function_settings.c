@@ -509,7 +509,10 @@ raft_index_settings_default(void)
 	initStringInfo(&out);
 	appendStringInfoString(&out, server_defaults);
 
-	/* A session has saved none, but unlike in a worker, RESET would bring them back. */
+	/*
+	 * A session has not called raft_index_settings_save_defaults().  But unlike in a worker, its reset
+	 * values are the server's defaults.
+	 */
 	for (int j = 0; j < (int) lengthof(formats) && !raft_is_worker(); j++)
 		put_item(&out, formats[j][0], GetConfigOptionResetString(formats[j][0]));
 	for (int i = 0; i < n; i++)

@@ -3,18 +3,16 @@
  * insert.c
  *	  Inserts the rows that the applier stores into the indexes of their table.
  *
- * The expressions of indexes are the only ones that a follower must evaluate, and they may fail
- * here although they did not on the leader.  That must not stop replication, but a subtransaction
- * for each row would be too slow.  So we let the error abort the applier's transaction, and
- * remember which index caused it.  When the applier retries, it marks that index as unbuilt (see
- * unbuilt_indexes.c), and stores the rows without it.  An index without expressions or the like
- * (raft_index_may_fail()) is treated so only if it is corrupt.  A function that hangs is canceled by
- * watchdog.c, and so becomes an error as well.
+ * The expressions of indexes are the only ones that a follower must evaluate, and they may fail here
+ * although they did not on the leader.  That must not stop replication, but a subtransaction for each row
+ * would be too slow.  So we let the error abort the applier's transaction, and remember which index caused
+ * it.  When the applier retries, it marks that index as unbuilt (see unbuilt_indexes.c), and stores the
+ * rows without it.  An index without expressions or the like (raft_index_may_fail()) is treated that way
+ * only if it is corrupt.  A function that hangs is canceled by watchdog.c, and so becomes an error as well.
  *
- * A duplicate under a unique index is no error here.  The leader has accepted it, for example
- * because a new C library sorts its index differently, and a standby would store it, too.  So we
- * index both rows and report the key.  The index stays valid, and rejects further duplicates if this
- * node comes to lead.
+ * A duplicate under a unique index is no error here.  The leader has accepted it, for example because a new
+ * C library sorts its index differently, and a standby would store it, too.  So we index both rows and
+ * report the key.  The index stays valid, and rejects further duplicates if this node becomes the leader.
  *
  * A table that the transaction has given a new file may receive any number of rows, for example in
  * a rewrite.  If maintaining its indexes uses up the transaction's time for indexes
@@ -328,7 +326,7 @@ check_duplicate(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row
 
 /*
  * Inserts a row into the table's i-th open index, and returns true if it may be a duplicate.  The
- * ResultRelInfo is made to show only that index meanwhile, so that we know which index fails.
+ * ResultRelInfo is made to show only that index during the insertion, so that we know which index fails.
  *
  * Possible violations of a deferrable constraint are ignored: the rows may collide for a moment, or
  * for good if the leader's trigger that rechecks the constraint was disabled.

@@ -9,14 +9,14 @@
  *
  *	1	Fill the file from an MVCC snapshot.
  *	2	Take another snapshot, and add the rows that it sees and the previous one did not.  The first
- *		such pass reads the whole table.  Later ones read only the pages that were written
- *		meanwhile, which we learn from the WAL, so that no kind of writer can be overlooked.
+ *		such pass reads the whole table.  Later ones read only the pages that were written since,
+ *		which we learn from the WAL, so that no kind of writer can be overlooked.
  *	3	When few pages are left, lock the table, make a last pass, and commit.
  *
- * ShareUpdateExclusiveLock keeps VACUUM from freeing the TIDs that the new file points to.  And
- * since the index stays valid, no HOT update changes its columns.  So each HOT chain needs one entry,
- * which it gets in the first pass that sees any of its row versions.  The exception is a summarizing
- * index (BRIN) from PostgreSQL 16 on, which does not prevent HOT updates, and gets each new version.
+ * ShareUpdateExclusiveLock prevents VACUUM from freeing the TIDs that the new file points to.  And since
+ * the index stays valid, no HOT update changes its columns.  So each HOT chain needs one entry, which it
+ * gets in the first pass that sees any of its row versions.  The exception is a summarizing index (BRIN)
+ * from PostgreSQL 16 on, which does not prevent HOT updates, and gets each new version.
  *
  *-------------------------------------------------------------------------
  */
@@ -74,8 +74,8 @@
 #define MAX_LOCK_MS		900
 
 /*
- * A session gives up after this many attempts, since its transaction keeps VACUUM from removing
- * rows.  The maintenance worker is canceled instead, and begins again later (apply/schedule.c).
+ * A session gives up after this many attempts, since its transaction prevents VACUUM from removing rows.
+ * The maintenance worker is canceled instead, and begins again later (apply/schedule.c).
  */
 #define SESSION_ATTEMPTS	6
 
@@ -89,7 +89,7 @@ typedef struct Rebuild
 	EState	   *estate;
 	TupleTableSlot *slot;
 	Snapshot	indexed;		/* the new file has all rows that this snapshot sees */
-	Bitmapset  *pages;			/* the table's pages that may have other rows */
+	Bitmapset  *pages;			/* the table's pages that may have rows that "indexed" does not see */
 	XLogRecPtr	lsn;			/* "pages" covers the WAL up to here; 0 at first */
 } Rebuild;
 
@@ -215,7 +215,7 @@ catch_up(Rebuild *rebuild)
 	Bitmapset  *pages;
 
 	PushActiveSnapshot(GetLatestSnapshot());
-	find_written_pages(rebuild);	/* after the snapshot, so as to cover all that it sees */
+	find_written_pages(rebuild);	/* after taking the MVCC snapshot, so as to cover all that it sees */
 	pages = rebuild->pages;
 	rebuild->pages = NULL;
 	for (int page = -1, n = 1; (page = bms_next_member(pages, page)) >= 0; n++)
@@ -384,7 +384,7 @@ raft_index_rebuild(Oid oid, bool is_strict)
 		complete(table, index);
 		raft_become_self(&self);
 		TransferPredicateLocksToHeapRelation(index);
-		raft_index_set_flags(oid, RAFT_FLAGS_VALID);	/* but not for older transactions */
+		raft_index_set_flags(oid, RAFT_FLAGS_VALID);	/* valid, but not for older transactions */
 		pgstat_progress_end_command();
 		PopActiveSnapshot();
 		index_close(index, NoLock);

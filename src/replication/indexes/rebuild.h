@@ -23,9 +23,9 @@ extern bool raft_index_can_rebuild(Oid index);
  * Gives an index a new file with the same rows.  Does nothing unless raft_index_can_rebuild() is
  * true and the index is valid here.  "is_strict" is passed to raft_index_fill().
  *
- * Call this in a transaction that has no MVCC snapshot yet, and commit at once: the table is locked
- * in ACCESS EXCLUSIVE mode on return.  In a session, raises ERROR 55P03 if long transactions keep
- * it from getting that lock.
+ * Call this in a transaction that has no MVCC snapshot yet, and commit at once: the table is locked in
+ * ACCESS EXCLUSIVE mode on return.  In a session, raises ERROR 55P03 if long transactions prevent it from
+ * getting that lock.
  */
 extern void raft_index_rebuild(Oid index, bool is_strict);
 

@@ -53,10 +53,10 @@ raft_index_tuple_update(HeapTuple tuple)
 /*
  * Sets an index's flags in pg_index.
  *
- * An index that is made valid also gets indcheckxmin.  Our builds index only the rows that are
- * visible at the time, because an expression may fail for a dead row version of the table.
- * indcheckxmin keeps the planner from using the index in older transactions, which may still see
- * such rows, and in the current one.
+ * An index that is made valid also gets indcheckxmin.  Our builds index only the rows that are visible at
+ * the time, because an expression may fail for a dead row version of the table.  indcheckxmin prevents the
+ * planner from using the index in older transactions, which may still see such rows, and in the current
+ * one.
  */
 void
 raft_index_set_flags(Oid index, RaftIndexFlags flags)
@@ -234,9 +234,9 @@ find_ready_invalid(Relation table)
  * PostgreSQL inserts into an index, evaluating its expressions and checking uniqueness, as soon as the
  * index is ready.  A former leader that had begun to create or drop an index concurrently may have it in
  * that state, while the current leader does not.  If there is such an index, we lock the table exclusively.
- * That waits until the concurrent statement has ended, so it cannot go on to validate an index that does
- * not have our rows.  We look again after the wait, because the index may have become valid or been dropped
- * meanwhile.
+ * That waits until the concurrent statement has ended, so it cannot go on to validate an index that is
+ * missing our rows.  We look again after the wait, because the index may have become valid or been dropped
+ * in the meantime.
  */
 void
 raft_invalid_switch_off(Relation table)

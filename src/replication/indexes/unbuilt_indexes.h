@@ -71,7 +71,7 @@ extern bool raft_index_may_fail(Relation index);
 /* Returns this database's unbuilt indexes as a list of RaftUnbuilt.  Cheap if there are none. */
 extern List *raft_unbuilt_list(void);
 
-/* Does the same for one locked table, at a cost that does not depend on other tables. */
+/* Like raft_unbuilt_list(), but for one locked table, at a cost that does not depend on other tables. */
 extern List *raft_unbuilt_of(Relation table);
 
 /* Returns true if the index is unbuilt on this node. */

@@ -128,11 +128,10 @@ is_support_function(Oid function)
 /*
  * Returns true if raft_watchdog_fmgr_event() is to be called around each call of this function.
  *
- * In the maintenance worker that is so for all user-defined functions that are not written in C,
- * because index builds and ANALYZE offer no other hook per row for a time limit.  In the applier it
- * is so only for those among them that support an operator family or a range type, because the hook
- * would also keep the planner from inlining the SQL functions that commands call.  In other
- * processes it is never so.
+ * In the maintenance worker that is so for all user-defined functions that are not written in C, because
+ * index builds and ANALYZE offer no other hook per row for a time limit.  In the applier it is so only for
+ * those among them that support an operator family or a range type, because the hook would also prevent the
+ * planner from inlining the SQL functions that commands call.  In other processes it is never so.
  */
 bool
 raft_watchdog_needs_fmgr_hook(Oid function)

@@ -7,9 +7,9 @@
  * has checked the rows.  But it may become the leader before the index is built, and then its
  * writers must wait.
  *
- * The maintenance worker (apply/builder.c) in turn waits for all who have locked the table for
- * writing, as CREATE INDEX CONCURRENTLY does.  But a writer keeps its lock while it waits here.  So
- * it also takes the lock of waiters_tag(), by which the worker knows to pass over it.
+ * The maintenance worker (apply/builder.c) in turn waits for all who have locked the table for writing, as
+ * CREATE INDEX CONCURRENTLY does.  But a writer keeps its lock while it waits here.  So it also takes the
+ * lock of waiters_tag(), by which the worker knows not to wait for that writer.
  *
  * Some DDL waits, too, because PostgreSQL would behave differently for an invalid index: it would
  * find no key for a foreign key, give a partition a second index, or mark a partitioned index as
@@ -71,7 +71,7 @@ typedef struct Need
 	Oid			root;			/* wait for indexes of this table and its descendants */
 	bool		only_constraints;	/* true = only unique and exclusion indexes */
 	const char *verb;			/* what the statement does, for "cannot %s table" */
-	RaftIndexFilter filter;		/* if not NULL, it decides instead of the first two fields */
+	RaftIndexFilter filter;		/* if not NULL, it chooses the indexes, instead of "root" and "only_constraints" */
 } Need;
 
 /* Returns true if "table" is "root", or one of its partitions or inheritance descendants. */
@@ -187,9 +187,10 @@ waits_for_us(int pid, int depth)
 }
 
 /*
- * Cancels the maintenance worker, and returns true, if it waits for the end of our transaction.  It
- * has then taken us for a writer before we began to wait.  It loses no work, and tries again.  That
- * helps only if we wait for a constraint, whose build comes first and passes over us.
+ * Cancels the maintenance worker, and returns true, if it waits for the end of our transaction.  That
+ * happens if the worker saw us as a writer before we began to wait.  It loses no work, and tries again.
+ * This helps only if we wait for the index of a constraint, which the worker builds first, and without
+ * waiting for us.
  */
 static bool
 cancel_builder(int pid)
@@ -278,8 +279,8 @@ sleep_until_built(RaftGroup *group, const Need *need)
  * Waits until the maintenance worker has built the indexes that *need describes.  Raises an error if
  * such a build has failed, the node is not running, lock_timeout expires, or the wait is a deadlock.
  *
- * The worker will not wait for us meanwhile.  So we must not have rows that it would miss, as after
- * a function in C has written a table without the capture trigger.
+ * The worker will not wait for us while we wait here.  So we must not have rows that it would miss, as
+ * after a function in C has written a table without the capture trigger.
  */
 static void
 await_need(const Need *need)
@@ -395,7 +396,7 @@ delay_dump(void)
 		   (raft_wait_timeout_ms == 0 ||
 			raft_now() - start < (RaftTime) raft_wait_timeout_ms * 1000))
 	{
-		InvalidateCatalogSnapshot();	/* lest the index build wait for our MVCC snapshot */
+		InvalidateCatalogSnapshot();	/* otherwise the index build would wait for our MVCC snapshot */
 		(void) ConditionVariableTimedSleep(&group->state_cv, DeadlockTimeout,
 										   raft_wait_event("RaftIndexBuild"));
 	}
@@ -536,8 +537,8 @@ raft_indexes_before_statement(Node *node)
  * index on "table".  If "table" is InvalidOid, checks all materialized views instead.  Does nothing
  * in raft_pg's workers.
  *
- * We take any read-only transaction at REPEATABLE READ or SERIALIZABLE that has its MVCC snapshot
- * for a dump.  pg_dump would silently omit the invalid index, together with its constraint.
+ * We assume that any read-only transaction at REPEATABLE READ or SERIALIZABLE that already has its MVCC
+ * snapshot is a dump.  pg_dump would silently omit the invalid index, together with its constraint.
  * Waiting for the build would not help, since the MVCC snapshot has already been taken.
  */
 static void
@@ -547,8 +548,8 @@ check_dump(Oid table)
 		return;
 
 	/*
-	 * Skip a database that is not replicated.  During pg_upgrade no database counts as replicated,
-	 * but its dump would lose an unbuilt index too, so there we test whether the extension exists.
+	 * Skip a database that is not replicated.  During pg_upgrade no database is considered replicated, but
+	 * its dump would lose an unbuilt index too, so there we test whether the extension exists.
 	 */
 	if (IsBinaryUpgrade ? !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) :
 		!raft_replicates_database())

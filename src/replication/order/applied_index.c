@@ -149,9 +149,9 @@ add_entries(RaftRelFile file, Snapshot snapshot, RaftApplied *applied, RaftIndex
  * Determines which entries have taken effect as of the transaction's MVCC snapshot, from
  * raft.applied and from the xids that the log stores for the entries of local sessions.
  *
- * The log's entries are read only if they can have such xids in the term of raft.applied or later.
- * So a node that has followed other leaders since its sessions last committed reads none, and a
- * damaged entry cannot keep it from installing the Raft snapshot that would replace that entry.
+ * The log's entries are read only if they can have such xids in the term of raft.applied or later.  So a
+ * node that has followed other leaders since its sessions last committed reads none, and a damaged entry
+ * cannot prevent it from installing the Raft snapshot that would replace that entry.
  */
 RaftIndex
 raft_applied_index_read(RaftApplied *applied, RaftIndex *upper_bound)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * apply_state.c
- *	  Shared state of the worker that applies log entries, which keeps the applier and the snapshot
+ *	  Shared state of the worker that applies log entries, which prevents the applier and the snapshot
  *	  worker from changing the database at the same time.
  *
  * The mutual exclusion needs no lock.  The applier announces a batch, and then checks for a request
@@ -23,7 +23,7 @@ enum
 	RAFT_APPLYING_SNAPSHOT
 };
 
-/* So many bytes of the log were applied in so many microseconds. */
+/* A period of the applier's work: how many bytes of the log it has applied, and in how many microseconds. */
 typedef struct Work
 {
 	float		time;

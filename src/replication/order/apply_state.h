@@ -30,17 +30,17 @@ extern RaftTime raft_applying_since(RaftGroup *group);
 #define raft_applying_wake(group) raft_group_wake(group, raft_applying_worker(group))
 
 /*
- * Estimates the microseconds that the applier needs for so many bytes of entries, of which the
- * oldest has this age, by its recent speed.  A step that reports no progress, such as the wait for
- * a lock, is expected to last as long again as it has so far.
+ * Estimates from the applier's recent speed how many microseconds it needs for the given number of bytes of
+ * entries, of which the oldest has the given age.  A step that reports no progress, such as the wait for a
+ * lock, is expected to last as long again as it has so far.
  */
 extern int64 raft_applying_estimate(RaftGroup *group, uint64 bytes, int64 age);
 
 /* --- applier --- */
 
 /*
- * Records that so many more bytes of the log are applied, and how many are left of the current
- * entry's chunks.  The parallel applier may call this while the applier waits for it.
+ * Records that the given number of further bytes of the log are applied, and how many bytes are left of the
+ * current entry's chunks.  The parallel applier may call this while the applier waits for it.
  */
 extern void raft_applying_advance(RaftGroup *group, uint64 bytes, uint64 chunk_bytes);
 
@@ -93,8 +93,8 @@ extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);
 /* --- snapshot worker --- */
 
 /*
- * Waits for the applier's current batch to end, and keeps the applier from starting another one
- * until raft_applying_release() is called or this process exits.
+ * Waits for the applier's current batch to end, and prevents the applier from starting another one until
+ * raft_applying_release() is called or this process exits.
  */
 extern void raft_applying_acquire(RaftGroup *group);
 extern void raft_applying_release(RaftGroup *group);

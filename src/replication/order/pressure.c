@@ -24,7 +24,10 @@
 #include "util/assert.h"
 #include "util/threshold.h"
 
-/* Tables whose OIDs are equal modulo this number share their costs.  Part of the protocol. */
+/*
+ * Tables whose OIDs are equal modulo this number share their costs.  The number is part of the protocol
+ * between nodes.
+ */
 #define TABLES			256
 
 /* The positions of a table's two costs among all BUCKETS. */
@@ -32,13 +35,13 @@
 #define SCAN_BUCKET(table)	((table) % TABLES + TABLES)
 #define BUCKETS			(2 * TABLES)
 
-/* So many bytes count as one further row. */
+/* When we estimate a cost, we count this many bytes as one further row. */
 #define ROW_BYTES		1024.0
 
 /* The cost of a row or a page that has not been measured yet, in nanoseconds. */
 #define DEFAULT_COST	50000
 
-/* A table's earlier measurements count half after so many microseconds of work on it. */
+/* The weight of a table's earlier measurements is halved after this many microseconds of work on that table. */
 #define HALF_LIFE_US	50000.0
 
 /* The shared positions of a RaftThrottleQueue.  Sessions advance the first two. */
@@ -111,7 +114,10 @@ raft_pressure_expect_more(void)
 	is_incomplete = true;
 }
 
-/* Updates the cost in bucket "i": so many rows or pages have taken so many microseconds. */
+/*
+ * Updates the cost in bucket "i" with a measurement: a number of rows or pages, and the microseconds that
+ * they took.
+ */
 static void
 update_cost(int i, double amount, RaftTime elapsed)
 {
@@ -136,8 +142,9 @@ update_cost(int i, double amount, RaftTime elapsed)
 }
 
 /*
- * All time counts, also that for reading the log, prefetching and committing.  The throttle admits
- * half of what the follower seems able to apply in any case, so the costs must not be too low.
+ * We count all the applier's time, including that for reading the log, prefetching and committing.  The
+ * throttle admits half of what the follower seems able to apply in any case, so the costs must not be too
+ * low.
  */
 void
 raft_pressure_measure(Oid table, int rows, Size bytes)
@@ -151,7 +158,10 @@ raft_pressure_measure(Oid table, int rows, Size bytes)
 				measured_until - Min(start, measured_until));
 }
 
-/* Each new cost also tells the leader that we make progress, so a long scan lifts no limits. */
+/*
+ * Each new cost also tells the leader that we are making progress.  Otherwise a long scan would make the
+ * leader lift all limits.
+ */
 void
 raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected)
 {
@@ -189,8 +199,8 @@ raft_pressure_receive(RaftGroup *group, RaftTime now, RaftIndex applied, uint64 
 }
 
 /*
- * While all writers wait, the follower's progress is known only from its answers to heartbeats.  So
- * the lag cannot be held below a few of their intervals.
+ * While all writers wait, the follower's progress is known only from its answers to heartbeats.  So we
+ * cannot hold the lag below a few heartbeat intervals.
  */
 void
 raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftIndex applied)
@@ -221,7 +231,7 @@ raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftInde
 
 /* --- sessions --- */
 
-/* Adds so many rows or pages, at the cost in bucket "i", to the current transaction's cost. */
+/* Adds the given number of rows or pages, at the cost in bucket "i", to the current transaction's cost. */
 static void
 add_cost(int i, double amount)
 {

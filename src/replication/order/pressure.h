@@ -18,24 +18,29 @@ extern const RaftGroupPart raft_pressure_part;
 
 /* --- the applier and the parallel applier --- */
 
-/* Says that the time so far was not spent on rows, for example because the process has slept. */
+/*
+ * Tells us that the time since the last measurement was not spent on rows, for example because the process
+ * has slept.
+ */
 extern void raft_pressure_restart_clock(void);
 
 /*
- * Records that the time since the last call of this function or of raft_pressure_restart_clock() was
- * spent on so many rows of a table.  Does nothing in a process that has never called the latter.
+ * Records that the time since the last call of this function or of raft_pressure_restart_clock() was spent
+ * on the given number of rows of a table.  Does nothing in a process that has never called the latter.
  */
 extern void raft_pressure_measure(Oid table, int rows, Size bytes);
 
 /*
- * Says that the next measurement does not have work that index workers have yet to do, and so must not
- * lower the cost.  Otherwise rows would seem cheap until the applier waits, and all writers would pass.
+ * Tells us that the next measurement does not include work that index workers have yet to do, and so must
+ * not lower the table's cost.  Otherwise rows would seem cheap until the applier waits for the workers, and
+ * no writer would be throttled.
  */
 extern void raft_pressure_expect_more(void);
 
 /*
- * Records that a search has read so many pages of a table in vain, in "time" microseconds.  If the
- * leader expects such scans (raft_pressure_count_scan()), that time does not count for the rows.
+ * Records that a search has read the given number of pages of a table in vain, in "time" microseconds.  If
+ * the leader expects such scans (raft_pressure_count_scan()), that time is not added to the cost of the
+ * rows.
  */
 extern void raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected);
 
@@ -60,10 +65,13 @@ extern void raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex comm
 
 /* --- sessions --- */
 
-/* Adds so many rows of a table to the estimated cost of the current transaction. */
+/* Adds the given number of rows of a table to the estimated cost of the current transaction. */
 extern void raft_pressure_count(Oid table, int rows, Size bytes);
 
-/* Adds to that cost the pages of a table that a follower will read in order to find the rows. */
+/*
+ * Adds to the current transaction's estimated cost the pages of a table that a follower will read in order
+ * to find the rows.
+ */
 extern void raft_pressure_count_scan(Oid table, double pages);
 
 /* Waits until the current transaction may commit.  The wait can be canceled. */

@@ -21,8 +21,9 @@
 #include "util/threshold.h"
 
 /*
- * Parts of the permitted lag: the window; the room that a queue may save up, so that transactions
- * need not wait for the next raft_throttle_observe(); and the interval between samples.
+ * Fractions of the permitted lag, in this order: the size of the window; the room that a queue may save up,
+ * so that transactions need not wait for the next raft_throttle_observe(); and the interval between
+ * samples.
  */
 #define WINDOW(max_lag)		((max_lag) * 2 / 5)
 #define BURST(max_lag)		((max_lag) / 5)
@@ -48,7 +49,7 @@ raft_throttle_queue(uint64_t cost)
 	return queue;
 }
 
-/* A long pause is forgotten within eight times its length. */
+/* We let the longest pause decay, so that it is forgotten within eight times its length. */
 void
 raft_throttle_progress(RaftThrottle *throttle, RaftTime now)
 {
@@ -92,8 +93,9 @@ pass_samples(RaftThrottle *throttle)
 }
 
 /*
- * Raises the queues' limits by the room in the window, but at least by "least" in total.  A queue
- * of which all is applied may always commit one transaction, so none is too costly, and none starves.
+ * Raises the queues' limits by the room in the window, but at least by "least" in total.  If the follower
+ * has applied all transactions of a queue, that queue may always commit one more.  So no transaction is too
+ * costly to commit, and no queue starves.
  */
 static void
 grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
@@ -129,8 +131,8 @@ grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 }
 
 /*
- * The follower counts as stopped only after twice its longest pause and more.  Otherwise each of a
- * series of slow steps, such as scans of a table without a key, would let all writers through.
+ * We consider the follower stopped only after more than twice its longest recent pause.  Otherwise each of
+ * a series of slow steps, such as scans of a table without a key, would let all writers through.
  */
 bool
 raft_throttle_observe(RaftThrottle *throttle, RaftTime now, RaftTime max_lag, RaftIndex commit,

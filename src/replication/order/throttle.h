@@ -28,7 +28,7 @@ typedef struct RaftThrottleQueue
 {
 	uint64_t	entered;		/* cost of the transactions that have entered the queue */
 	uint64_t	finished;		/* cost of those of them that have committed or aborted */
-	uint64_t	applied;		/* cost of those that the follower has behind it */
+	uint64_t	applied;		/* cost of those that the follower has applied */
 	uint64_t	limit;			/* a transaction at a lower position may commit */
 } RaftThrottleQueue;
 
@@ -48,7 +48,7 @@ typedef struct RaftThrottle
 	RaftTime	sampled_at;		/* when the newest sample was taken */
 	RaftTime	granted_at;		/* when the limits were last raised */
 	RaftIndex	applied;		/* the follower's applied index */
-	RaftTime	progress_at;	/* when it last made progress, or had nothing to do */
+	RaftTime	progress_at;	/* when the follower last made progress, or had nothing to do */
 	RaftTime	longest_pause;	/* the longest time without progress lately */
 } RaftThrottle;
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * twophase_hooks.h
- *	  How the lower layers reach src/twophase.  hooks.c sets the pointers.
+ *	  The callbacks by which the lower layers reach src/twophase.  hooks.c sets the pointers.
  *
  *-------------------------------------------------------------------------
  */
@@ -43,7 +43,10 @@ typedef struct RaftTwoPhaseHooks
 	/* Returns true if the applier has session locks on behalf of prepared transactions. */
 	bool		(*applier_keeps_locks) (void);
 
-	/* Returns true if the applier must pass over this row, and find an equal one. */
+	/*
+	 * Returns true if another local prepared transaction has changed this row, so that the applier must
+	 * skip it and find an equal one.
+	 */
 	bool		(*row_is_taken) (HeapTupleHeader row);
 
 	/*
@@ -53,7 +56,10 @@ typedef struct RaftTwoPhaseHooks
 	bool		(*unblock_applier) (RaftGroup *group);
 } RaftTwoPhaseHooks;
 
-/* For an operator's tasks.  These need a transaction. */
+/*
+ * Callbacks for an administrator's operations, such as leaving a group or dropping a database.  They must
+ * be called in a transaction.
+ */
 typedef struct RaftInDoubtHooks
 {
 	/* Raises ERROR 55006, "cannot <action>", if raft.in_doubt has rows.  "hint" may be NULL. */
@@ -68,17 +74,20 @@ typedef struct RaftInDoubtHooks
 	bool		(*has_locks_in) (Oid database);
 
 	/*
-	 * Rolls back the local prepared transactions of a node that does not run.  Their transactions
-	 * stay prepared.
+	 * Rolls back the local prepared transactions of a node that does not run.  The transactions stay in
+	 * raft.in_doubt, and so remain prepared for the group.
 	 */
 	void		(*release_local_prepared) (void);
 
-	/* Does the same, and deletes the transactions here, each with a WARNING. */
+	/*
+	 * Like release_local_prepared, but also deletes the transactions from this node's raft.in_doubt, each
+	 * with a WARNING.
+	 */
 	void		(*discard) (void);
 
 	/*
-	 * Rolls back the local prepared transactions and the local prepared transactions of a database
-	 * that is to be dropped.
+	 * Rolls back all of PostgreSQL's prepared transactions in a database that is to be dropped, replicated
+	 * or not.
 	 */
 	void		(*roll_back_all) (void);
 } RaftInDoubtHooks;

@@ -4,7 +4,7 @@
  *	  What the statements of two-phase commit add to the commit order.  A reader of COMMIT can skip
  *	  this file.
  *
- * These statements are pending commits, too.  A "local prepared transaction" is the leader's own prepared
+ * These statements are pending commits, too.  A local prepared transaction is the leader's own prepared
  * transaction for one that the group has prepared (src/twophase).  Local prepared transactions can be
  * rolled back while the write fence is raised, and are made again before it is lifted.  So no such
  * statement passes a raised fence, and the fence is not lifted while one of them is pending.
@@ -40,7 +40,10 @@ extern RaftVerdict raft_twophase_order_begin(RaftCommitOrder *order, uint32_t se
  */
 extern bool raft_twophase_order_try_commit(RaftCommitOrder *order, uint32_t session);
 
-/* Returns true if the session is to commit a local prepared transaction, and no other kind is committing. */
+/*
+ * Returns true if the session is to commit a local prepared transaction, and no session is committing any
+ * other kind of transaction.
+ */
 extern bool raft_twophase_order_may_share(const RaftCommitOrder *order, uint32_t session);
 
 /*
@@ -52,7 +55,7 @@ extern bool raft_twophase_order_may_share(const RaftCommitOrder *order, uint32_t
 extern bool raft_twophase_order_is_applied(const RaftCommitOrder *order, uint32_t session);
 extern bool raft_twophase_order_is_overtaken(const RaftCommitOrder *order, uint32_t session);
 
-/* These record that the statement has succeeded, or has failed. */
+/* These record that the statement has succeeded or failed, respectively. */
 extern void raft_twophase_order_finish(RaftCommitOrder *order, uint32_t session);
 extern void raft_twophase_order_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks);
 

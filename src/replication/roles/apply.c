@@ -39,7 +39,8 @@ typedef struct Applying
 								 * otherwise we only create missing roles */
 	bool		takes_password; /* true if the role as which the members connect gets the sender's
 								 * password even if no statement has changed it */
-	bool		by_name;		/* true if this server's keys mean nothing to the group yet */
+	bool		by_name;		/* true if roles are matched by name, because this server's keys mean nothing to
+								 * the group yet */
 	const char *member_role;	/* name of the role as which the other members connect to this
 								 * node; NULL if unknown, or if all records are
 								 * RAFT_RECORD_PLACEHOLDER_ROLE */
@@ -207,7 +208,7 @@ drop_roles(const Applying *applying, const List *records)
 	}
 }
 
-/* Returns true if the records have a placeholder role with the key of this role. */
+/* Returns true if the records have a RAFT_RECORD_PLACEHOLDER_ROLE with the key of this role. */
 static bool
 has_placeholder_role(const List *records, Oid role)
 {
@@ -289,8 +290,8 @@ keep_password(const Applying *applying, Oid role, RaftRecord *record)
 }
 
 /*
- * Returns true if the members could connect as a role with the attributes in this record.  That
- * takes LOGIN, and either SUPERUSER or REPLICATION.
+ * Returns true if the members could connect as a role with the attributes in this record.  That requires
+ * LOGIN, and either SUPERUSER or REPLICATION.
  */
 static bool
 lets_members_in(const RaftRecord *record)
@@ -435,7 +436,7 @@ apply_roles(const Applying *applying, const List *records)
 
 /*
  * Grants CONNECT on this database to the role as which the members connect, if that role does not have the
- * privilege.  The received ACL can be missing it, because the sender knows nothing of a role that only this
+ * privilege.  The received ACL may not grant it, because the sender knows nothing of a role that only this
  * server has.
  */
 static void

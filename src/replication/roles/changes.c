@@ -16,8 +16,8 @@
 #include "utils/syscache.h"
 
 /*
- * Returns true if a variable-length column differs between two rows of a catalog.  If "b" is NULL,
- * its column counts as null.
+ * Returns true if a variable-length column differs between two rows of a catalog.  If "b" is NULL, its
+ * column is taken to be null.
  */
 static bool
 column_differs(Oid catalog, HeapTuple a, HeapTuple b, AttrNumber column)

@@ -29,7 +29,7 @@ typedef enum RaftSharedCatalog
 #define RAFT_SHARED_CATALOGS	(RAFT_SHARED_DATABASES + 1)
 
 /*
- * A changed row of such a catalog.  Several memberships or labels can have one key, and count as
+ * A changed row of such a catalog.  Several memberships or labels can have one key, and are then treated as
  * one row.
  */
 typedef struct RaftSharedRow

@@ -15,17 +15,17 @@
  *	3	The session proposes RAFT_ENTRY_FINISH to each participant, whose nodes now apply the
  *		records.  On the session's server that changes nothing, since the transaction has done it.
  *
- * If the session does not get to step 3, the participant's leader asks the coordinator for the
- * outcome as raft_resolve_request() does, which also keeps the transaction from committing later.
- * While the coordinator has no leader, the transaction is "in doubt".  The participant then accepts
- * no other change of the same objects, so the records can never overwrite a newer password.
+ * If the session does not get to step 3, the participant's leader asks the coordinator for the outcome as
+ * raft_resolve_request() does, which also prevents the transaction from committing later.  While the
+ * coordinator has no leader, the transaction is "in doubt".  The participant then accepts no other change
+ * of the same objects, so the records can never overwrite a newer password.
  *
- * A session whose COMMIT fails tells the participants that it has "abandoned" the transaction.  Its
- * entry may still commit, but no client was told so, and no server has its changes of their objects.
- * So these can be discarded if the coordinator's database is dropped without an answer.
+ * A session whose COMMIT fails tells the participants that it has "abandoned" the transaction.  Its entry
+ * may still commit, but no client was told so, and no server has its changes of the participants' objects.
+ * So these changes can be discarded if the coordinator's database is dropped without an answer.
  *
- * A session in an unreplicated database has no coordinator.  It names the participant as that, which
- * knows no such request, and so step 3 is the decision.
+ * A session in an unreplicated database has no coordinator.  It names the participant as the coordinator.
+ * The participant knows no such request id, and so step 3 is the decision.
  *
  * PostgreSQL's PREPARE TRANSACTION is not involved.
  *
@@ -151,7 +151,7 @@ settle(const RaftCrossGroupChange *change)
 	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
 	uint8		head[RAFT_REQUEST_HEAD];
 
-	/* The question would abort our own transaction. */
+	/* Never ask about our own transaction: the question would abort it. */
 	raft_assert(participants == NIL || memcmp(change->id, request_id.data, UUID_LEN) != 0);
 	raft_request_head(head, change->id, RAFT_CROSS_GROUP_RETENTION);
 	foreach_oid(database, raft_replicated_databases())
@@ -315,9 +315,9 @@ raft_cross_group_discard(int64 database_id)
 /* --- in the session --- */
 
 /*
- * Unlike a transaction of the group itself, ours may be older than the lifting of the write fence,
- * because it reads the objects only afterwards.  Nor can the old rows of its differences be outdated,
- * since no applier can change a row that the transaction has updated.
+ * Unlike a transaction of the participant itself, ours may have begun before the participant's write fence
+ * was lifted, because it reads the objects only after this wait.  Nor can the old rows of its differences
+ * be outdated, since no applier can change a row that the transaction has updated.
  */
 RaftTerm
 raft_participant_await(Oid database, long timeout_ms)
@@ -352,9 +352,10 @@ group_without_applier(Oid database)
 }
 
 /*
- * A copy ends the applier, and the next one needs a lock on the database in InitPostgres().  Our lock could
- * keep it out, or that of a session which waits for ours, while we wait for it to apply an entry.  The
- * deadlock detector would not see that cycle.  So we let the applier go first.
+ * A copy of the database as a template ends its applier, and the next applier needs a lock on the database
+ * in InitPostgres().  Our lock could block that, directly or through a session that waits for ours, while
+ * we wait for the applier to apply an entry.  The deadlock detector would not see that cycle.  So we let
+ * the applier connect first.
  */
 void
 raft_participant_lock(Oid database, LOCKMODE mode)
@@ -388,7 +389,10 @@ add_participant(Oid database, Oid deciding, RaftGroup *coordinator)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
-	/* Sessions that have waited for the lock must not each leave a transaction in doubt. */
+	/*
+	 * Check that we still lead.  Otherwise each of the sessions that have waited for the lock would leave a
+	 * transaction in doubt.
+	 */
 	if (raft_group_role(coordinator) != RAFT_LEADER)
 		report_unavailable(deciding, "This server does not lead it.");
 	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(database))
@@ -464,7 +468,10 @@ raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
 	report_unavailable(database, "Its leader has changed.");
 }
 
-/* In a later term, another leader may have discarded the changes before our entry. */
+/*
+ * The commit must happen in the term of the prepare: in a later term, another leader may have discarded the
+ * changes before our entry.
+ */
 void
 raft_cross_group_commit(Oid database, RaftTerm term)
 {

@@ -31,9 +31,10 @@
 extern RaftTerm raft_participant_await(Oid database, long timeout_ms);
 
 /*
- * Locks another database until the transaction ends, at a moment when its applier is connected to it.
- * Whoever gives the database's log an entry takes RowExclusiveLock, as a login does, and so waits for a
- * copy.  Raises ERROR 40001 if the applier stays away for raft_pg.wait_timeout although there is no copy.
+ * Locks another database until the transaction ends, at a moment when its applier is connected to it.  A
+ * process that adds an entry to the database's log takes RowExclusiveLock, as a login does, and so waits
+ * while CREATE DATABASE copies the database.  Raises ERROR 40001 if the applier is not connected within
+ * raft_pg.wait_timeout, although no copy is under way.
  */
 extern void raft_participant_lock(Oid database, LOCKMODE mode);
 
@@ -85,18 +86,19 @@ extern List *raft_cross_group_settle(Oid database);
 extern void raft_cross_group_check(const List *in_doubt, const RaftRoleChanges *changes,
 								   const List *records);
 
-/* Reports that a transaction is in doubt, with SQLSTATE 40001. */
+/* Reports that a cross-group transaction is in doubt, with SQLSTATE 40001. */
 extern void raft_cross_group_report(const RaftCrossGroupChange *change, int elevel);
 
 /*
- * Settles the transactions of a database that is about to be dropped, since only it knows their
- * outcome.  For one that would stay in doubt, raises ERROR 40001, or with FORCE a WARNING.
+ * Settles the cross-group transactions that have run in a database that is about to be dropped, since only
+ * its group knows their outcome.  For a transaction that would stay in doubt, raises ERROR 40001, or with
+ * FORCE a WARNING.
  */
 extern void raft_cross_group_before_drop(const DropdbStmt *statement);
 
 /*
- * Settles the transactions of a database that is about to be renamed, since they are known by its name.
- * Raises ERROR 40001 if one stays in doubt.
+ * Settles the cross-group transactions that have run in a database that is about to be renamed, since their
+ * rows identify the database by name.  Raises ERROR 40001 if one stays in doubt.
  */
 extern void raft_cross_group_before_rename(const char *name);
 
@@ -119,12 +121,16 @@ typedef enum RaftFinishKind
 	RAFT_FINISH_ABANDONED		/* see RaftCrossGroupChange.is_abandoned; the row stays */
 } RaftFinishKind;
 
-/* Returns a RaftCrossGroupChange for each row in this database, or in all databases for InvalidOid. */
+/*
+ * Returns a RaftCrossGroupChange for each row of raft.cross_group_changes in this database, or in all
+ * databases for InvalidOid.
+ */
 extern List *raft_cross_group_list(Oid database);
 
 /*
- * Returns true if the transaction changes or refers to the role with this name or key, and rarely
- * otherwise.  raft_cross_group_need_role() asks that of all rows in the current database.
+ * Returns true if the cross-group transaction changes or refers to the role with this name or key.  We use
+ * a Bloom filter, so there are rare false positives.  raft_cross_group_need_role() asks that of all rows in
+ * the current database.
  */
 extern bool raft_cross_group_has_role(const RaftCrossGroupChange *change, const char *name);
 extern bool raft_cross_group_need_role(const char *name);
@@ -135,10 +141,13 @@ extern bool raft_cross_group_need_role(const char *name);
  */
 extern bool raft_cross_group_await(Oid participant, Oid database, Oid user, RaftTime deadline);
 
-/* Returns true if the table has a row, according to the transaction's MVCC snapshot. */
+/* Returns true if raft.cross_group_changes has a row, according to the transaction's MVCC snapshot. */
 extern bool raft_cross_group_exist(void);
 
-/* For the applier: copies the rows to shared memory, where raft_cross_group_list() finds them. */
+/*
+ * Copies the rows of raft.cross_group_changes to shared memory, where raft_cross_group_list() finds them.
+ * Called by the applier.
+ */
 extern void raft_cross_group_publish(RaftGroup *group);
 
 /* Applies an entry of kind RAFT_ENTRY_PREPARE or RAFT_ENTRY_FINISH. */

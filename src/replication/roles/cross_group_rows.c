@@ -126,7 +126,10 @@ summarize(RaftCrossGroupChange *change, const Datum *values)
 	}
 }
 
-/* If there are too many rows, the last element has the objects of all that remain. */
+/*
+ * If there are more rows than shared memory has room for, the last element gets the objects of all
+ * remaining rows.
+ */
 void
 raft_cross_group_publish(RaftGroup *group)
 {
@@ -181,9 +184,9 @@ raft_cross_group_list(Oid database)
 /* --- logins --- */
 
 /*
- * Returns true if a transaction may have been acknowledged, and may decide whether this role
- * (InvalidOid = any) can log in.  Other roles must not depend on a coordinator without a leader.  No
- * replicated property of a database can keep a superuser out.
+ * Returns true if a transaction may have been acknowledged, and may decide whether this role (InvalidOid =
+ * any) can log in.  The logins of other roles must not have to wait for a coordinator that has no leader.
+ * No replicated property of a database can keep a superuser out.
  */
 static bool
 concerns_login(const RaftCrossGroupChange *change, Oid database, Oid user)

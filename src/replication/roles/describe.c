@@ -36,8 +36,8 @@
 
 /*
  * How many memberships and privileges the placeholder roles in one list of records can have, except in a
- * Raft snapshot.  Only the governing group knows which roles the other nodes have.  So most
- * placeholder roles are sent in vain, and each membership brings another one.
+ * Raft snapshot.  Only the governing group knows which roles the other nodes have.  So most placeholder
+ * roles are sent in vain, and without a limit each membership would add another placeholder role.
  */
 #define MAX_PLACEHOLDER_ROLE_PARTS	64
 
@@ -465,8 +465,8 @@ raft_describe_database(Oid database, Snapshot snapshot)
  * privileges or settings in the database.  Removed parts do not count.  The list can get duplicates
  * and InvalidOid.
  *
- * We add the role whose key is the name in a role's record, too.  If it was renamed only here, other
- * nodes must not take it for the record's role (match_names()).
+ * We add the role whose key is the name in a role's record, too.  If it was renamed only here, other nodes
+ * must not mistake it for the record's role (match_names()).
  */
 static List *
 add_references(List *roles, const RaftRecord *record, Snapshot snapshot)

@@ -34,8 +34,8 @@ extern RaftRecord *raft_describe_role(Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_database(Oid database, Snapshot snapshot);
 
 /*
- * These return the same records without memberships, privileges and settings, of which there can be
- * any number.
+ * Like raft_describe_role() and raft_describe_database(), but without memberships, privileges and settings,
+ * of which there can be any number.
  */
 extern RaftRecord *raft_describe_role_briefly(Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_database_briefly(Oid database, Snapshot snapshot);

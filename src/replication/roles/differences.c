@@ -9,7 +9,7 @@
  * already, as the leader has when it applies a transaction that spans groups (cross_group.c).
  *
  * The items of an ACL or of an array of settings are ordered, and share a catalog row.  We can simply
- * compare the old row with the new one, since our update keeps other transactions from changing it.
+ * compare the old row with the new one, since our update prevents other transactions from changing it.
  *
  *-------------------------------------------------------------------------
  */

@@ -41,7 +41,7 @@ extern List *raft_changed_parameter_items(const RaftSharedRow *row);
 extern Acl *raft_acl_edit(const Acl *acl, const List *parts);
 
 /*
- * Likewise changes a list of "setting=value" strings, in place, by a record of kind
+ * Like raft_acl_edit(), but changes a list of "setting=value" strings, in place, by a record of kind
  * RAFT_RECORD_SETTING.
  */
 extern List *raft_settings_edit(List *settings, const RaftRecord *part);

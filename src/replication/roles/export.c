@@ -4,10 +4,10 @@
  *	  Chooses which records about roles are sent in a log entry or a Raft snapshot, or compared
  *	  between nodes.
  *
- * The roles of the group are those that are listed in table raft.roles.  Any other role, such as
- * the server's administrator, belongs to this server alone.  While raft.roles is empty, all roles
- * of this server count as roles of the group, provided that this group is the one that replicates
- * them (raft_roles_database()).
+ * The roles of the group are those that are listed in table raft.roles.  Any other role, such as the
+ * server's administrator, belongs to this server alone.  While raft.roles is empty, all roles of this
+ * server are treated as roles of the group, provided that this group is the one that replicates them
+ * (raft_roles_database()).
  *
  *-------------------------------------------------------------------------
  */
@@ -102,9 +102,9 @@ raft_roles_list_all(void)
 /* --- for the log --- */
 
 /*
- * Keeps other transactions of this server from committing the rename or drop of a role until this
- * transaction ends.  The lock is on the nonexistent role with InvalidOid, so it conflicts with none
- * of PostgreSQL's locks.
+ * Prevents other transactions of this server from committing the rename or drop of a role until this
+ * transaction ends.  The lock is on the nonexistent role with InvalidOid, so it conflicts with none of
+ * PostgreSQL's locks.
  */
 void
 raft_role_names_lock(void)

@@ -108,11 +108,10 @@ raft_role_may_copy(Oid role)
 }
 
 /*
- * Returns a sentence for errdetail() that says why the members could not connect to the database
- * as the given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has
- * REPLICATION and CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL
- * in the future then counts as a problem, too.  For ALLOW_CONNECTIONS, see find_closed_database() in
- * server/net/login.c.
+ * Returns a sentence for errdetail() that says why the members could not connect to the database as the
+ * given role, or NULL if it exists, has LOGIN, has not expired, and is a superuser or has REPLICATION and
+ * CONNECT.  Pass is_changed if the role has just been altered; a finite VALID UNTIL in the future is then a
+ * problem, too.  For ALLOW_CONNECTIONS, see find_closed_database() in server/net/login.c.
  */
 static const char *
 login_problem(Oid role, Oid database, bool is_changed)
@@ -134,7 +133,7 @@ login_problem(Oid role, Oid database, bool is_changed)
 	if (!isnull && is_changed && !TIMESTAMP_IS_NOEND(DatumGetTimestampTz(until)))
 		return "Its password would expire one day.";
 	if (database_row == NULL)
-		return NULL;			/* it was dropped meanwhile */
+		return NULL;			/* it was dropped concurrently */
 	if (!RAFT_FORM(pg_database, database_row)->datallowconn &&
 		(database_row = raft_catalog_object(DatabaseRelationId, database, NULL)) != NULL &&
 		HeapTupleHasExternal(database_row))
@@ -393,7 +392,7 @@ raft_member_privileges_after_statement(const Node *node)
 	foreach_oid(database, statement->objtype == OBJECT_DATABASE ?
 				named_databases(statement) : list_make1_oid(MyDatabaseId))
 	{
-		/* raft_check() compares template1, as a member of the main group. */
+		/* For template1, use the main group's members, as which raft_check() connects to compare it. */
 		bool		is_template = raft_replicates_server() && database == raft_find_database("template1");
 
 		foreach_ptr(String, name, raft_member_roles(is_template ? raft_roles_database() : database))

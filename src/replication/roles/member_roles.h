@@ -43,15 +43,18 @@ extern List *raft_protected_roles(void);
 extern void raft_check_member_roles(const List *roles, const RaftRoleChanges *changes, Node *statement);
 
 /*
- * After REVOKE or DROP OWNED, grants the roles as which the members connect what they need and have
- * lost: USAGE on schema pg_catalog, EXECUTE on its functions, and CONNECT on a database if that
- * was revoked from PUBLIC.  The grants are made as the current user, who must be a superuser, or
- * for CONNECT have the grant option; otherwise they are skipped.  Roles that are superusers or lack
- * REPLICATION get nothing.  Does nothing after any other statement.
+ * After REVOKE or DROP OWNED, grants the roles as which the members connect what they need and have lost:
+ * USAGE on schema pg_catalog, EXECUTE on its functions, and CONNECT on a database if that was revoked from
+ * PUBLIC.  The grants are made as the current user, who must be a superuser, or for CONNECT have the grant
+ * option; otherwise they are skipped.  Roles that are superusers or do not have REPLICATION get nothing.
+ * Does nothing after any other statement.
  */
 extern void raft_member_privileges_after_statement(const Node *statement);
 
-/* Makes the same grants to the named role, if any, for what was revoked before there was a group. */
+/*
+ * Makes the grants of raft_member_privileges_after_statement() to the named role, if any, for what was
+ * revoked before there was a group.
+ */
 extern void raft_member_privileges_grant(const char *name);
 
 #endif							/* RAFT_ROLES_MEMBER_ROLES_H */

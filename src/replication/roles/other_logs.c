@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * other_logs.c
- *	  Keeps the roles right although a server applies the logs of its groups independently.
+ *	  Keeps the roles consistent although a server applies the logs of its groups independently.
  *
  * The entries of all groups refer to roles by their keys, which a rename does not change
  * (role_keys.c).  Only the governing group changes roles.
@@ -50,7 +50,7 @@
  */
 #define ALL_ROLES	1
 
-/* So many further sub-IDs stand for the keys of missing roles, by their hash values. */
+/* This many further sub-IDs stand for the keys of missing roles, chosen by the keys' hash values. */
 #define KEY_LOCKS	64
 
 /* The governing group's database, if the current transaction may leave a role unused. */
@@ -67,7 +67,10 @@ awaited_by(Oid database)
 	return governing == database || !OidIsValid(governing) ? NULL : raft_group_find(governing);
 }
 
-/* We take the committed index, since a transaction is visible a moment before "visible" says so. */
+/*
+ * We take the committed index, since a transaction becomes visible a moment before the group's visible
+ * index says so.
+ */
 List *
 raft_other_logs_describe(List *records, Oid database)
 {
@@ -179,7 +182,10 @@ raft_unused_role_drop(Oid role)
 	if (raft_store_drop_role(role))
 		return true;
 
-	/* It is still the grantor of a privilege on a parameter, and has just lost its comment. */
+	/*
+	 * The role is still the grantor of a privilege on a parameter.  Mark it again, since it has just lost
+	 * its comment.
+	 */
 	raft_unused_role_mark(role);
 	return false;
 }

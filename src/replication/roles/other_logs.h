@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * other_logs.h
- *	  Keeps the roles right although a server applies the logs of its groups independently.
+ *	  Keeps the roles consistent although a server applies the logs of its groups independently.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,15 +19,15 @@
 extern List *raft_other_logs_describe(List *records, Oid database);
 
 /*
- * Waits until this server has applied other logs as far as these records of kind
- * RAFT_RECORD_LOG_INDEX say, and keeps it from dropping roles until the transaction ends.
+ * Waits until this server has applied other logs as far as these records of kind RAFT_RECORD_LOG_INDEX say,
+ * and prevents the server from dropping roles until the transaction ends.
  */
 extern void raft_other_logs_await(const List *log_indexes);
 
 /*
- * Returns the role with this key.  If there is none, returns InvalidOid, and keeps the workers of
- * other groups from creating it until this transaction ends.  The unique index of pg_authid is not
- * enough for that, since they may know the role by another name.
+ * Returns the role with this key.  If there is none, returns InvalidOid, and prevents the workers of other
+ * groups from creating it until this transaction ends.  The unique index of pg_authid is not enough for
+ * that, since they may know the role by another name.
  */
 extern Oid	raft_role_find_or_reserve(const char *key);
 
@@ -38,12 +38,13 @@ extern bool raft_role_is_marked(Oid role);
 /* Drops a role and returns true, unless something on this server refers to it, or soon may. */
 extern bool raft_unused_role_drop(Oid role);
 
-/* For the applier of the group that governs the roles: drops the marked roles that are unused. */
+/* Drops the marked roles that are unused.  Called by the applier of the group that governs the roles. */
 extern void raft_unused_roles_drop(void);
 
 /*
  * raft_unused_roles_note() records that the current transaction may leave a role unused.  If so,
- * raft_unused_roles_after_transaction() asks that applier to look; call it after locks are released.
+ * raft_unused_roles_after_transaction() asks the governing group's applier to look; call it after locks are
+ * released.
  */
 extern void raft_unused_roles_note(void);
 extern void raft_unused_roles_after_transaction(void);

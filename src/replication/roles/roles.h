@@ -7,8 +7,8 @@
  * of Raft groups, only one of these groups "governs" the roles, which means that it replicates
  * them (raft_roles_database()).  The roles that it replicates are listed in table raft.roles.
  *
- * A "placeholder role" describes a role that is not sent in full, but that replicated objects or other
- * records refer to.  A node that does not have such a role creates it from the placeholder role, without
+ * Replicated objects or other records can refer to a role that is not sent in full.  For such a role we
+ * send a short record, from which a node that does not have the role creates a "placeholder role", without
  * LOGIN.
  *
  *-------------------------------------------------------------------------
@@ -30,23 +30,23 @@ extern void raft_roles_list_all(void);
 /* --- on the node that sends roles (export.c); all lists returned are of RaftRecord --- */
 
 /*
- * Keeps other transactions of this server from committing the rename or drop of a role until this
- * transaction ends.  Call this at the commit, before encoding the name of a role, so that the name
- * is still right at the entry's index in the log.
+ * Prevents other transactions of this server from committing the rename or drop of a role until this
+ * transaction ends.  Call this at the commit, before encoding the name of a role, so that the name is still
+ * right at the entry's index in the log.
  */
 extern void raft_role_names_lock(void);
 
-/* Does the same and returns true, unless it would have to wait. */
+/* Like raft_role_names_lock(), but returns false instead of waiting. */
 extern bool raft_role_names_try_lock(void);
 
-/* Undoes one call of these two functions in the same subtransaction. */
+/* Undoes one call of raft_role_names_lock() or raft_role_names_try_lock() in the same subtransaction. */
 extern void raft_role_names_unlock(void);
 
 /*
- * Keeps other transactions of this server from committing changes of roles until this transaction
- * ends.  "renames" says that this transaction renames or drops a role; the lock then also conflicts
- * with raft_role_names_lock().  Call this at the commit, before raft_roles_export_changes() and
- * before raft_role_names_lock().
+ * Prevents other transactions of this server from committing changes of roles until this transaction ends.
+ * "renames" says that this transaction renames or drops a role; the lock then also conflicts with
+ * raft_role_names_lock().  Call this at the commit, before raft_roles_export_changes() and before
+ * raft_role_names_lock().
  */
 extern void raft_roles_lock(bool renames);
 

@@ -314,10 +314,10 @@ raft_deferred_unlink_perform(RaftGroup *group)
  * row exists afterwards if, and only if, the transaction has not committed.  PostgreSQL remembers
  * new files only in memory, and so would leave them behind after a crash.
  *
- * We insert the row as frozen, which no abort undoes, and delete it again.  So the very commit
- * record that makes the file live also removes its row, in crash recovery and on a standby too.
- * Nobody can unlink the file meanwhile: delete_visible() would wait for us in simple_heap_delete(),
- * and fail if we commit.  After a crash the file's number stays taken until the file is unlinked.
+ * We insert the row as frozen, which no abort undoes, and delete it again.  So the very commit record that
+ * makes the file live also removes its row, in crash recovery and on a standby too.  Nobody can unlink the
+ * file before that: delete_visible() would wait for us in simple_heap_delete(), and fail if we commit.
+ * After a crash the file's number stays taken until the file is unlinked.
  *
  * The row must be durable before the file grows.  For the files of catalog rows, the flush for the
  * first table that is copied, which is one of raft_pg's own, sees to that.

@@ -49,17 +49,17 @@ extern bool raft_deferred_unlink_is_due(RaftGroup *group);
 extern void raft_deferred_unlink_perform(RaftGroup *group);
 
 /*
- * Unlinks the files that an interrupted Raft snapshot has left, since a node that is joining has no
- * applier to do so.  Then arranges for the files that this process creates to be unlinked after a
- * crash, unless their transaction has committed.  The snapshot worker calls this outside a
- * transaction, while it keeps the applier from running.
+ * Unlinks the files that an interrupted Raft snapshot has left, since a node that is joining has no applier
+ * to do so.  Then arranges for the files that this process creates to be unlinked after a crash, unless
+ * their transaction has committed.  The snapshot worker calls this outside a transaction, while it prevents
+ * the applier from running.
  */
 extern void raft_deferred_unlink_track_new_files(RaftGroup *group);
 
 /*
- * Transaction callback that keeps a commit from unlinking relation files while another session may
- * still read them (raft_deferred_unlink_request()), and lists the files in raft.deferred_unlinks
- * for the applier to unlink later.  hooks.c calls it after all callbacks that may drop files.
+ * Transaction callback that prevents a commit from unlinking relation files while another session may still
+ * read them (raft_deferred_unlink_request()), and lists the files in raft.deferred_unlinks for the applier
+ * to unlink later.  hooks.c calls it after all callbacks that may drop files.
  */
 extern void raft_deferred_unlink_xact_event(XactEvent event);
 

@@ -6,10 +6,10 @@
  * That frees a disk which is too full for the entries in between.  Usually the applier finds such
  * tables in its log (apply/discard.c).  If the log is full too, the snapshot worker asks its source.
  *
- * Each table first gets the mark RAFT_DISCARDED, which is durable before the first row is gone, and
- * stays with the table's file.  No query and no Raft snapshot reads a marked table, and the applier
- * passes over its rows.  A new leader applies all committed entries before it takes writes, and then
- * has no mark left.  So the node depends neither on the snapshot nor on its source.
+ * Each table first gets the mark RAFT_DISCARDED, which is durable before the first row is gone, and stays
+ * with the table's file.  No query and no Raft snapshot reads a marked table, and the applier skips its
+ * rows.  A new leader applies all committed entries before it accepts writes, and then has no mark left.
+ * So the node depends neither on the snapshot nor on its source.
  *
  *-------------------------------------------------------------------------
  */
@@ -112,7 +112,7 @@ raft_may_discard(const char *apply_function)
 	return apply_function == NULL && !raft_has_logical_slot();
 }
 
-/* The mark is committed first, since an error would keep its invalidation from reaching other sessions. */
+/* We commit the mark first, since after an error its invalidation would not reach other sessions. */
 void
 raft_discard_tables(const List *tables)
 {

@@ -32,9 +32,9 @@ extern bool raft_may_discard(const char *apply_function);
 extern void raft_discard_tables(const List *tables);
 
 /*
- * If the applier fails for lack of room, and this node's log does not have entries that the source has
- * applied, discards the tables that the source no longer has.  The snapshot worker calls this before
- * raft_install(), outside a transaction.
+ * If the applier is failing because the disk is full, and this node's log is missing entries that the
+ * source has applied, discards the tables that the source no longer has.  The snapshot worker calls this
+ * before raft_install(), outside a transaction.
  */
 extern void raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source);
 

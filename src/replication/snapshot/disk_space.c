@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * disk_space.c
- *	  Keeps a Raft snapshot from filling this server's disks.
+ *	  Prevents a Raft snapshot from filling this server's disks.
  *
  * The old contents stay until the commit, so a snapshot needs room for a second copy of the
  * database.  A server that cannot write WAL or a checkpoint panics, and may not start again.  So we

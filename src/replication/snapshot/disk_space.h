@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * disk_space.h
- *	  Keeps a Raft snapshot from filling this server's disks.
+ *	  Prevents a Raft snapshot from filling this server's disks.
  *
  *-------------------------------------------------------------------------
  */

@@ -16,11 +16,10 @@
 #include "utils/snapshot.h"
 
 /*
- * Begins a historic read: until raft_historic_end(), the end of the transaction, or an abort of
- * the current subtransaction, queries and the catalog caches show the database as it is at this
- * moment, whatever DDL commits later.  The caller must not write meanwhile.  May wait for
- * committing transactions that unlink relation files.  Raises an error if a historic read is in
- * progress already.
+ * Begins a historic read: until raft_historic_end(), the end of the transaction, or an abort of the current
+ * subtransaction, queries and the catalog caches show the database as it is at this moment, whatever DDL
+ * commits later.  The caller must not write during that time.  May wait for committing transactions that
+ * unlink relation files.  Raises an error if a historic read is in progress already.
  */
 extern void raft_historic_begin(void);
 

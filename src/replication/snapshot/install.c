@@ -59,7 +59,7 @@
 /* await_log() stops waiting if no new entry has arrived for this many milliseconds. */
 #define LOG_PATIENCE_MS		5000
 
-/* lock_together() gives way to writers this many times. */
+/* lock_together() gives way to writers at most this many times. */
 #define LOCK_ATTEMPTS		10
 
 /* --- copying tables and sequences --- */
@@ -453,9 +453,9 @@ replace_contents(const RaftSourceState *state, bool is_first, int requester)
 /*
  * Commits the installation, and erases the commit timestamp that track_commit_timestamp has recorded for it.
  *
- * We don't know when the rows were written, nor with which replication origin.  With our own commit's
- * data, a subscription would take each of them for a local change, and report a conflict.  A timestamp of
- * zero makes TransactionIdGetCommitTsData() answer "unknown", as it does for frozen rows.
+ * We don't know when the rows were written, nor with which replication origin.  With our own commit's data,
+ * a subscription would mistake each of them for a local change, and report a conflict.  A timestamp of zero
+ * makes TransactionIdGetCommitTsData() answer "unknown", as it does for frozen rows.
  */
 static void
 commit_without_timestamp(void)
@@ -465,7 +465,7 @@ commit_without_timestamp(void)
 	CommitTransactionCommand();
 	TransactionTreeSetCommitTsData(xid, 0, NULL, 0, 0);
 
-	/* Crash recovery would take the timestamp from the commit record again. */
+	/* Request a checkpoint, since crash recovery would take the timestamp from the commit record again. */
 	if (track_commit_timestamp)
 		RequestCheckpoint(CHECKPOINT_FORCE);
 }
@@ -527,13 +527,16 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 		await_log(group, index);
 	lock_readers_out(state, definitions);
 
-	/* The commit unlinks the old files, with whatever a session might have committed to them. */
+	/*
+	 * The commit unlinks the old files, and would lose whatever a session had committed to them.  So all
+	 * commits must be locked out.
+	 */
 	raft_assert(raft_commit_locks_exclude_all());
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	commit_without_timestamp();
 	raft_injection_point("snapshot_committed");
-	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has looked */
+	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has checked for unbuilt indexes */
 	publish_installed(group, description);
 	return index;
 }

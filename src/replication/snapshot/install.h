@@ -13,10 +13,10 @@
 #include "replication/snapshot/snapshot.h"
 
 /*
- * Replaces this node's replicated state with a Raft snapshot of the source, and commits.  The
- * caller must have connected to the source with raft_remote_open(), and must keep the applier from
- * running.  Returns the index of the last log entry that the snapshot includes, which is not less
- * than request->least, nor less than this node's previous applied index.
+ * Replaces this node's replicated state with a Raft snapshot of the source, and commits.  The caller must
+ * have connected to the source with raft_remote_open(), and must prevent the applier from running.  Returns
+ * the index of the last log entry that the snapshot includes, which is not less than request->least, nor
+ * less than this node's previous applied index.
  */
 extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source,
 							  const RaftSnapshotRequest *request);

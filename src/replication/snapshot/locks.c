@@ -3,8 +3,8 @@
  * locks.c
  *	  Locks that make other sessions wait while a Raft snapshot is being installed.
  *
- * DDL waits while a snapshot is being installed.  An object that was created meanwhile, even a
- * temporary one, could get an OID that the snapshot needs, or depend on an object that it removes.
+ * DDL waits while a snapshot is being installed.  An object that was created during the installation, even
+ * a temporary one, could get an OID that the snapshot needs, or depend on an object that it removes.
  *
  * A snapshot may have more relations than can be locked: a table with a serial key consists of
  * five, and by default a server has room for about 8,000 locks.  But we can release these locks
@@ -44,8 +44,8 @@
 #define LOCKS_PER_ROUND		64
 
 /*
- * Counting or releasing locks takes as long as there are locks.  So raft_locks_release_early() passes over
- * one call for each LOCKS_PER_CALL locks that it may hold.
+ * Counting or releasing locks takes as long as there are locks.  So raft_locks_release_early() skips one
+ * call for each LOCKS_PER_CALL locks that it may hold.
  */
 #define LOCKS_PER_CALL		256
 

@@ -28,9 +28,9 @@ typedef enum RaftSnapshotLock
 extern LOCKTAG raft_snapshot_lock_tag(RaftSnapshotLock lock);
 
 /*
- * Takes the lock that conflicts with raft_ddl_exclude(), until the current transaction ends.  This
- * waits while a Raft snapshot is being installed, and keeps an installation from starting.  Call
- * this before the transaction changes catalogs.
+ * Takes the lock that conflicts with raft_ddl_exclude(), until the current transaction ends.  This waits
+ * while a Raft snapshot is being installed, and prevents an installation from starting.  Call this before
+ * the transaction changes catalogs.
  */
 extern void raft_ddl_lock_begin(void);
 

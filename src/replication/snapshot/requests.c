@@ -190,9 +190,9 @@ check_snapshot_worker(RaftGroup *group, uint64 request, RaftTime deadline)
 }
 
 /*
- * Sleeps until the snapshot request with this number has ended, successfully or not.  Returns at
- * once for number 0.  Raises an error if the group fails or is stopped meanwhile, or if the
- * snapshot worker has not taken up the request after START_MS.
+ * Sleeps until the snapshot request with this number has ended, successfully or not.  Returns at once for
+ * number 0.  Raises an error if the group fails or is stopped during the wait, or if the snapshot worker
+ * has not taken up the request after START_MS.
  */
 static void
 await_finished(RaftGroup *group, uint64 request)
@@ -242,7 +242,10 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("the request for a snapshot has ended before it was served")));
 
-	/* The node worker must not take the SQLSTATE for one of its own log, and give up. */
+	/*
+	 * The node worker must not get the original SQLSTATE: it would mistake the error for one of its own
+	 * log, and give up.
+	 */
 	if (status.error.sqlstate != 0 && raft_is_worker())
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),

@@ -4,10 +4,9 @@
  *	  The SQL functions that another member's snapshot worker calls on this node, the source of a
  *	  Raft snapshot.
  *
- * The snapshot consists of what one read-only transaction sees from its call of
- * raft.begin_snapshot() on (see historic_read.c).  raft_applied_index_read() works out up to which
- * entry of the log that transaction sees the effects, so neither the applier nor any session has
- * to pause meanwhile.
+ * The snapshot consists of what one read-only transaction sees from its call of raft.begin_snapshot() on
+ * (see historic_read.c).  raft_applied_index_read() works out up to which entry of the log that transaction
+ * sees the effects, so neither the applier nor any session has to pause while the snapshot is sent.
  *
  *-------------------------------------------------------------------------
  */

@@ -203,8 +203,8 @@ extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *in
 extern uint64 raft_snapshot_count(RaftGroup *group);
 
 /*
- * Describes the failure of a snapshot for raft_state(), with its detail and hint.  raft_check()
- * recognizes the text by its first words, which are these.
+ * Describes the failure of a Raft snapshot for raft_state(), with its detail and hint.  The text begins
+ * with RAFT_SNAPSHOT_FAILED, by which raft_check() recognizes it.
  */
 #define RAFT_SNAPSHOT_FAILED	"the last snapshot failed: "
 extern char *raft_snapshot_error_text(const RaftSnapshotError *error);

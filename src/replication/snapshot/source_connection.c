@@ -89,7 +89,7 @@ raft_remote_is_to_blame(const ErrorData *error)
 /* --- waiting --- */
 
 /*
- * Sleeps until the socket is readable, handling interrupts meanwhile, and lets libpq read what has
+ * Sleeps until the socket is readable, handling interrupts during the sleep, and lets libpq read what has
  * arrived from the source.  Raises an error if the connection is lost, or if the sleep lasts for
  * raft_pg.snapshot_timeout (0 means no limit).
  */

@@ -221,9 +221,9 @@ end_rows(RaftTargets *targets, RaftTarget *target, RaftDecoder *decoder)
 }
 
 /*
- * Applies the rows that follow one table header, opening the table if necessary.  This runs as the
- * table's owner, in a security-restricted operation.  If the header has settings of the leader's
- * session, on which the table's indexes depend, these are in effect meanwhile.
+ * Applies the rows that follow one table header, opening the table if necessary.  This runs as the table's
+ * owner, in a security-restricted operation.  If the header has settings of the leader's session, on which
+ * the table's indexes depend, these are in effect while we apply the rows.
  */
 static void
 apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
@@ -267,8 +267,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		PopActiveSnapshot();
 
 	/*
-	 * Release the row that was last found for an update or deletion: its buffer pin would keep the
-	 * page from being pruned.
+	 * Release the row that was last found for an update or deletion: its buffer pin would prevent the page
+	 * from being pruned.
 	 */
 	ExecClearTuple(target->found);
 	raft_become_self(&self);
@@ -304,7 +304,7 @@ apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size siz
 			targets->build_indexes = NULL;
 		}
 		if (table.is_emptied)
-			raft_index_workers_forbid();	/* our exclusive lock would be in their way */
+			raft_index_workers_forbid();	/* our exclusive lock would block the index workers */
 		apply_table(targets, decoder, &table);
 	}
 }

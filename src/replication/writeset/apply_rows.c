@@ -208,8 +208,8 @@ decode_successor(RaftDecoder *decoder, Datum *values, bool *nulls, bool *unchang
 }
 
 /*
- * Passes over the successor of a replaced row in a net effect, and records its bytes in "wanted".
- * Unlike an event, such a change may stay postponed while we decode further rows.
+ * Skips the successor of a replaced row in a net effect, and records its bytes in "wanted".  Unlike an
+ * event, such a change may stay postponed while we decode further rows.
  */
 static void
 set_successor_aside(RaftDecoder *decoder, RaftWanted *wanted)
@@ -296,7 +296,7 @@ reopen_indexes(RaftTarget *target)
 	ExecCloseIndices(target->result);
 	target->result->ri_NumIndices = 0;
 	if (target->settings[0] != '\0')
-		raft_index_settings_use(target->settings, target->table, NULL); /* a build has its own */
+		raft_index_settings_use(target->settings, target->table, NULL); /* the build has changed the settings */
 	target->inserter = raft_inserter_begin(target->result, target->estate, RelationGetIndexList(target->table));
 	target->search = raft_search_begin(target->result, target->columns);
 	MemoryContextSwitchTo(old_context);
@@ -376,7 +376,10 @@ change_row(RaftTarget *target, RaftRowOperation operation)
 		target->search = raft_search_begin(target->result, target->columns);
 		MemoryContextSwitchTo(old_context);
 
-		/* A large transaction needs only one scan, and may be in the parallel applier. */
+		/*
+		 * Consider building an index for the search, but not in a large transaction, which needs only one
+		 * scan, and may be running in the parallel applier.
+		 */
 		if (target->bulk == NULL && !target->will_prepare && raft_search_improve(target->search))
 			reopen_indexes(target);
 		if (raft_keeps_events() && !raft_has_replica_identity(target->table))
@@ -422,8 +425,8 @@ end_unindexed(RaftTarget *target, RaftRowOperation operation)
 }
 
 /*
- * Raises ERROR 53100 if the disk is too low for another row of this table.  Our own tables are exempt: they
- * are small, and DROP DATABASE needs a row of raft.databases.
+ * Raises ERROR 53100 if there is too little disk space for another row of this table.  Our own tables are
+ * exempt: they are small, and DROP DATABASE needs a row of raft.databases.
  */
 static void
 require_room(const RaftTarget *target)
@@ -483,15 +486,15 @@ write_row(RaftTarget *target, RaftDecoder *decoder)
 }
 
 /*
- * Passes over the next row of a table whose rows this node has discarded (apply/discard.c).  Returns
- * false if the table has no more rows in this segment.
+ * Skips the next row of a table whose rows this node has discarded (apply/discard.c).  Returns false if the
+ * table has no more rows in this segment.
  */
 static bool
 skip_row(RaftTarget *target, RaftDecoder *decoder)
 {
 	RaftRowOperation operation;
 
-	/* A slot that was created meanwhile would silently miss the row. */
+	/* A logical slot that was created since we discarded the table would silently miss the row. */
 	if (raft_has_logical_slot())
 		raft_storage_check_complete(target->table);
 	return raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,

@@ -414,7 +414,7 @@ check_first_new(Relation table, RaftTableWrites *writes)
 			raft_check_partition_key(ancestor);
 	}
 
-	/* What counts is the order in which tables are loaded, not in which TRUNCATE has named them. */
+	/* Order the tables as they are loaded, not as TRUNCATE has named them. */
 	if (raft_is_current_xid(writes->truncated))
 		writes->order = ++last_order;
 	writes->has_new = true;

@@ -42,8 +42,8 @@ typedef struct RaftTableWrites
 	RaftFile	file;			/* the table and the file to which the TIDs refer */
 
 	/*
-	 * If DDL has handed this file over to another table, that table's OID; the captured rows are
-	 * then sent as its rows.  InvalidOid if the file still belongs to file.table.
+	 * If DDL has given this file to another table, that table's OID; the captured rows are then sent as its
+	 * rows.  InvalidOid if the file still belongs to file.table.
 	 */
 	Oid			new_table;
 
@@ -87,8 +87,8 @@ typedef struct RaftTableWrites
 	 */
 	bool		needs_settings;
 
-	const char *first_settings; /* those of the first new row version, or NULL */
-	bool		settings_vary;	/* a later version was written with others */
+	const char *first_settings; /* the settings of the first new row version, or NULL */
+	bool		settings_vary;	/* a later row version was written with other settings */
 
 	/*
 	 * True if an index calls a user's function, which might read other tables, while other nodes

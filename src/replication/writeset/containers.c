@@ -274,8 +274,8 @@ put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 }
 
 /*
- * Appends a composite value.  The stored value may still contain dropped fields, and lack fields
- * that were added later.  Both are sent as nulls.
+ * Appends a composite value.  The stored value may still contain dropped fields, and be missing fields that
+ * were added later.  Both are sent as nulls.
  *
  * If a field has changed its type since the value was made, the value is "outdated" and must not
  * be read.  We then send no fields, only a mark (a head of 0) that makes the receiver's copy

@@ -44,7 +44,7 @@ typedef struct RaftDecoder
 	const char *end;			/* the end of the input */
 	bool		has_events;		/* the write set's form is RAFT_WRITESET_EVENTS */
 	const RaftDecodedColumns *columns;	/* the columns of the current table */
-	uint32		checksum;		/* that of the last row that had one (raft_has_checksum()) */
+	uint32		checksum;		/* checksum of the last row that had one (raft_has_checksum()) */
 } RaftDecoder;
 
 /* A table header, without its columns. */

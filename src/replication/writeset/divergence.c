@@ -7,11 +7,11 @@
  * numbers.  A consumer such as Debezium resumes after the position that it has stored.  So a position
  * must name the same event on all nodes, or else the consumer would skip an event that it never got.
  *
- * Normally every node's WAL has exactly the events of the write set, in that order.  A node whose WAL
- * may not says so in a WAL record, and its slots then use positions that no other node has
- * (logical/slots/plugin.c).  We call such a transaction "divergent".  For example, the leader has decoded each
- * change of a table for which it sends only the net effect.  Or a follower without an index deletes rows
- * in the order of its own heap.  The mark concerns only this node, and is not in the log.
+ * Normally every node's WAL has exactly the events of the write set, in that order.  If a node's WAL may
+ * differ, the node says so in a WAL record, and its failover slots then use positions that no other node
+ * has (logical/slots/plugin.c).  We call such a transaction "divergent".  For example, the leader has
+ * decoded each change of a table for which it sends only the net effect.  Or a follower without an index
+ * deletes rows in the order of its own heap.  The mark concerns only this node, and is not in the log.
  *
  * Any C function can write a logical message without our knowledge.  So for messages, and likewise for
  * TRUNCATE records, we turn the rule around: each one makes its transaction divergent, unless we note
@@ -38,10 +38,10 @@ void		(*raft_divergence_hook) (TransactionId xid, int32 amount) = NULL;
 /* True once the current transaction is marked. */
 static bool is_marked = false;
 
-/* True once it has executed DDL after an event.  Other nodes apply the DDL first. */
+/* True once the current transaction has executed DDL after an event.  Other nodes apply the DDL first. */
 static bool has_later_ddl = false;
 
-/* Clears the flags.  Whoever sets one must first pass this to raft_forget_at_xact_end(). */
+/* Clears the flags.  Code that sets a flag must first pass this function to raft_forget_at_xact_end(). */
 static void
 forget_flags(void)
 {
@@ -59,9 +59,9 @@ raft_divergence_mark(void)
 }
 
 /*
- * The note also keeps a message in its place.  logicalmsg_decode() gives a message the LSN at which its
- * record ends.  If the next record were a change of another subtransaction, the two would have the same
- * LSN, and ReorderBufferIterTXNNext() could return either first.
+ * The WAL record that we write here also keeps a message in the right order.  logicalmsg_decode() gives a
+ * message the LSN at which its record ends.  If the next record were a change of another subtransaction,
+ * the two would have the same LSN, and ReorderBufferIterTXNNext() could return either first.
  */
 void
 raft_divergence_note_record(void)
@@ -87,10 +87,10 @@ expression_may_write(Node *node, void *context)
 }
 
 /*
- * ExecInsert() and its relatives store a row, insert its index entries, and then evaluate the conditions
- * of its AFTER triggers, ours among them.  If a function in one of these steps writes a row or a message, that
- * is the later one in the WAL, but the earlier one among our events.  Far more often, the nested
- * command is that of a BEFORE trigger, and all is in order.
+ * ExecInsert() and its relatives store a row, insert its index entries, and then evaluate the conditions of
+ * its AFTER triggers, ours among them.  If a function in one of these steps writes a row or a message, that
+ * write follows the row in the WAL, but precedes it among our events.  Far more often, the nested command
+ * is that of a BEFORE trigger, and all is in order.
  */
 void
 raft_divergence_check_nested(Relation table, bool index_calls_functions)
@@ -117,7 +117,7 @@ raft_divergence_note_later_ddl(void)
 
 /*
  * Returns true if our WAL may have rows of this relation that are not in the write set, or not in that
- * form.  The answer counts only if the transaction has written the relation.
+ * form.  The result is meaningful only if the transaction has written the relation.
  */
 static bool
 has_unsent_rows(Oid oid)

@@ -23,8 +23,8 @@ extern void (*raft_divergence_hook) (TransactionId xid, int32 amount);
 extern void raft_divergence_mark(void);
 
 /*
- * Says that the message or TRUNCATE record which the current subtransaction has written to the WAL is also
- * in the write set.  Call this exactly once for each such record, on every node.
+ * Records that the message or TRUNCATE record which the current subtransaction has written to the WAL is
+ * also in the write set.  Call this exactly once for each such record, on every node.
  */
 extern void raft_divergence_note_record(void);
 
@@ -34,10 +34,10 @@ extern void raft_divergence_note_record(void);
  */
 extern void raft_divergence_check_nested(Relation table, bool index_calls_functions);
 
-/* Says that the transaction executes DDL after it has added an event. */
+/* Records that the transaction executes DDL after it has added an event. */
 extern void raft_divergence_note_later_ddl(void);
 
-/* Does for a relation that is about to be dropped what the next function does for the others. */
+/* Like raft_divergence_check_written(), but for one relation that is about to be dropped. */
 extern void raft_divergence_before_drop(Oid relation);
 
 /*

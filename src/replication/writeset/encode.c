@@ -95,9 +95,9 @@ raft_output_is_full(const RaftOutput *output)
  * effect.  Changes that were sent ahead of the commit are left out, unless
  * raft_capture_end_streaming() has been called.
  *
- * Nothing is sent if the table was dropped, or has another file by now.  (A replicated table that
- * was rewritten is sent as a whole instead; see catalog/files.h.) Large objects are left to
- * large_objects.c.  This node's slots still deliver the events that we leave out.
+ * Nothing is sent if the table was dropped, or has another file by now.  (A replicated table that was
+ * rewritten is sent as a whole instead; see catalog/files.h.)  Large objects are left to large_objects.c.
+ * This node's replication slots still deliver the events that we leave out.
  *
  * If we still hold the lock that begin_write() in capture.c took, we do not lock the table again,
  * which would cost more than encoding a row.

@@ -40,8 +40,8 @@ extern void raft_output_end_segment(RaftOutput *output);
 extern bool raft_output_is_full(const RaftOutput *output);
 
 /*
- * Makes sure that the names of roles in the following rows mean the same roles on other nodes.  If
- * another group governs the roles, that takes its position, in a segment of its own.
+ * Makes sure that the names of roles in the following rows mean the same roles on other nodes.  If another
+ * group governs the roles, we send that group's log index, in a segment of its own.
  */
 extern void raft_output_roles_position(RaftOutput *output);
 

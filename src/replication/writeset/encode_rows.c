@@ -16,10 +16,9 @@
  * row are sent as an update if no column has changed that belongs to a unique or exclusion index,
  * or to the key by which other nodes find the row, or else if they share large values.
  *
- * Rows that were streamed (sent before the commit) count as written by another transaction.  The
- * tuple headers cannot show that, nor which rows a table rewrite has copied.  So after streaming,
- * and in a table that the transaction has given a new file, a version counts only if its TID was
- * captured.
+ * Rows that were streamed (sent before the commit) are treated as written by another transaction.  The
+ * tuple headers cannot show that, nor which rows a table rewrite has copied.  So after streaming, and in a
+ * table that the transaction has given a new file, a version counts only if its TID was captured.
  *
  * With wal_level = logical we send each single change (events.c) instead of the net effect, unless
  * raft_events_are_sent() decides otherwise for a table.
@@ -124,7 +123,7 @@ typedef struct Source
 	bool		is_new;			/* the file was created in this transaction */
 
 	/*
-	 * If true, a tuple counts as created or deleted by this transaction only if its TID was also
+	 * If true, we treat a tuple as created or deleted by this transaction only if its TID was also
 	 * captured.  That excludes rows that were sent ahead of the commit, or copied into a new file.
 	 */
 	bool		is_partial;
@@ -318,9 +317,8 @@ is_same(Form_pg_attribute column, const Version *old, const Version *new)
 }
 
 /*
- * Compares source->old with source->new, fills in source->same, and returns which kind of columns
- * have changed.  Stored bytes are compared, so equal values that are stored differently count as
- * changed.
+ * Compares source->old with source->new, fills in source->same, and returns which kind of columns have
+ * changed.  Stored bytes are compared, so equal values that are stored differently are considered changed.
  */
 static UpdateKind
 compare_versions(Source *source)
@@ -442,9 +440,9 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
  * nodes keep the row's large values where they are.  Call this after compare_versions().
  *
  * The new version may then collide with a row that is changed later, even in its key.  The applier
- * tolerates that until the table's rows end (raft_inserter_recheck(), raft_search_skip_new_rows()),
- * so no table header with other settings may come between.  The consumer of a follower's slot would
- * not tolerate it at all.
+ * tolerates that until the table's rows end (raft_inserter_recheck(), raft_search_skip_new_rows()), so no
+ * table header with other settings may come between.  The consumer of a follower's logical slot would not
+ * tolerate it at all.
  */
 static bool
 keeps_large_values(const Source *source)
@@ -463,11 +461,11 @@ keeps_large_values(const Source *source)
 }
 
 /*
- * Sends the change from source->old to source->new.  Nothing is sent if they are equal.  If a
- * column has changed that belongs to a unique or exclusion index, or to the key by which other
- * nodes find the row, we send a deletion or a replaced row, and otherwise an update.  The new version
- * follows a replaced row at once, as a RAFT_ROW_SUCCESSOR.  So it does a deletion, if the table has no
- * unique index and the segment has room.
+ * Sends the change from source->old to source->new.  Nothing is sent if they are equal.  If a column has
+ * changed that belongs to a unique or exclusion index, or to the key by which other nodes find the row, we
+ * send a deletion or a replaced row, and otherwise an update.  The new version follows a replaced row at
+ * once, as a RAFT_ROW_SUCCESSOR.  It also follows a deletion at once, if the table has no unique index and
+ * the segment has room.
  *
  * Returns false if the new version remains to be sent as an insertion.
  */
@@ -635,8 +633,8 @@ send_event(Source *source, const RaftRowEvent *event)
  * transaction has given the table a new file, row versions whose TIDs are not in "writes" are
  * treated as another transaction's work.
  *
- * If the rows can contain role OIDs, which are sent as names, this keeps roles from being renamed
- * or dropped until the transaction ends.
+ * If the rows can contain role OIDs, which are sent as names, this prevents roles from being renamed or
+ * dropped until the transaction ends.
  */
 static void
 begin_source(Source *source, Relation table, const RaftTableWrites *writes, RaftOutput *output,
@@ -701,7 +699,10 @@ encode_table(Relation table, RaftTableWrites *writes, RaftOutput *output, bool o
 		send_new(&source);
 	}
 
-	/* Our own WAL has each single change, even of rows that are gone again. */
+	/*
+	 * The transaction is divergent, because our own WAL has each single change, even of rows that are gone
+	 * again.
+	 */
 	if (raft_keeps_events() && (source.has_rows || writes->as_net_effect || raft_is_current_xid(writes->replaced)) &&
 		raft_count_decoded_rows(RelationGetRelid(table)) > 0)
 		raft_divergence_mark();

@@ -78,7 +78,7 @@ static struct
 
 /* --- while the transaction runs --- */
 
-/* Clears "state".  Whoever changes that must first pass this to raft_forget_at_xact_end(). */
+/* Clears "state".  Code that changes "state" must first pass this function to raft_forget_at_xact_end(). */
 static void
 forget(void)
 {
@@ -102,7 +102,7 @@ running_command(void)
 
 /*
  * Marks the transaction as divergent if the session's replication origin has changed since the last event.
- * Our slots can filter each change by its origin, but other nodes know only that of the commit.
+ * Our logical slots can filter each change by its origin, but other nodes know only that of the commit.
  */
 static void
 check_origin(void)
@@ -235,7 +235,10 @@ raft_events_after_truncate(Oid table, XLogRecPtr since)
 		find_truncate(table, since);
 }
 
-/* Other kinds of table have a capture trigger, or no event, and the latter must not cost a flush. */
+/*
+ * We need to look only for partitioned tables.  Any other table either has a capture trigger, or needs no
+ * event, and then must not cost a WAL flush.
+ */
 void
 raft_events_utility(const RaftUtility *call)
 {
@@ -468,9 +471,9 @@ is_repeatable(Relation table, const RaftTableWrites *writes)
  * in a table, but the WAL of other nodes might not.  They write the rows under the table's current
  * replica identity, which may have no columns, or columns that did not tell the old rows apart.
  *
- * A transaction that changes a replica identity holds at least ShareLock.  If we lack that lock,
- * we return false: any change then comes from another session's DROP INDEX CONCURRENTLY, and the
- * remedy of sending all rows would need the lock.
+ * A transaction that changes a replica identity holds at least ShareLock.  If we do not hold that lock, we
+ * return false: any change then comes from another session's DROP INDEX CONCURRENTLY, and the remedy of
+ * sending all rows would need the lock.
  */
 bool
 raft_events_would_lose_keys(Relation table, const RaftTableWrites *writes)
@@ -487,9 +490,9 @@ raft_events_would_lose_keys(Relation table, const RaftTableWrites *writes)
 /*
  * Returns true if the events of a table are sent, and false if its net effect or all its rows are.
  *
- * pgoutput silently skips a DELETE without an old key.  So if a change of the replica identity
- * would keep other nodes from logging the old keys, we send the whole table, and a consumer
- * replaces all its rows instead of keeping the deleted ones.
+ * pgoutput silently skips a DELETE without an old key.  So if a change of the replica identity would
+ * prevent other nodes from logging the old keys, we send the whole table, and a consumer replaces all its
+ * rows instead of keeping the deleted ones.
  */
 bool
 raft_events_are_sent(Relation table, RaftTableWrites *writes)

@@ -86,9 +86,9 @@ extern void raft_events_utility(const RaftUtility *call);
 extern void raft_events_add_message(const text *prefix, const bytea *content);
 
 /*
- * Returns the array of the transaction's unsent events, without those that were rolled back or that
- * precede a TRUNCATE of their table, and stores their number in *n.  They then count as sent.
- * Unless "is_commit", the array is allocated in the current memory context.
+ * Returns the array of the transaction's unsent events, without those that were rolled back or that precede
+ * a TRUNCATE of their table, and stores their number in *n.  They are then considered sent.  Unless
+ * "is_commit", the array is allocated in the current memory context.
  */
 extern const RaftRowEvent *raft_events_collect(int64 *n, bool is_commit);
 
@@ -96,7 +96,7 @@ extern const RaftRowEvent *raft_events_collect(int64 *n, bool is_commit);
 extern void raft_events_restart_streaming(void);
 
 /*
- * Returns true if "test" does so for any table that has unsent events in its current file.  Events
+ * Returns true if "test" returns true for any table that has unsent events in its current file.  Events
  * that were rolled back may count, too.
  */
 extern bool raft_events_any_table(bool (*test) (Relation table, const RaftTableWrites *writes));

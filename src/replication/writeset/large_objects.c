@@ -49,8 +49,8 @@
 typedef enum Change
 {
 	OBJECT_REMOVED = 'R',
-	OBJECT_REPLACED = 'P',		/* likewise, but its rows of pg_shdepend stay until it is created
-								 * again */
+	OBJECT_REPLACED = 'P',		/* like OBJECT_REMOVED, but the object's rows of pg_shdepend stay until it is
+								 * created again */
 	OBJECT_CREATED = 'C',
 	PAGE_DELETED = 'D',
 	PAGE_WRITTEN = 'W'
@@ -284,9 +284,9 @@ add_new_owners(List *owners, RaftTableWrites *writes)
 }
 
 /*
- * Appends a segment that describes the roles which the group does not replicate, but which are
- * owners or appear in ACLs in the transaction's new rows of pg_largeobject_metadata.  Other nodes
- * might otherwise lack these roles.  Appends nothing if there are none.
+ * Appends a segment that describes the roles which the group does not replicate, but which are owners or
+ * appear in ACLs in the transaction's new rows of pg_largeobject_metadata.  Other nodes might otherwise not
+ * have these roles.  Appends nothing if there are none.
  */
 static void
 send_placeholder_roles(StringInfo out)

@@ -3,9 +3,9 @@
  * padding.c
  *	  Counts a transaction's events, so that logical decoding has a position for each.
  *
- * The slots of a group give each event a position that follows from the index of its entry.  If an
- * entry has too few positions, the leader puts empty entries before it, its "padding".  Nodes can
- * decode different numbers of events for one transaction, so we need a bound for all of them.
+ * Failover slots give each event a position that follows from the index of its entry.  If an entry has too
+ * few positions, the leader puts empty entries before it, its "padding".  Nodes can decode different
+ * numbers of events for one transaction, so we need a bound for all of them.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,7 +33,7 @@ static struct
 	uint32		padding;		/* the result */
 }			counts;
 
-/* Clears "counts".  Whoever changes them must first pass this to raft_forget_at_xact_end(). */
+/* Clears "counts".  Code that changes them must first pass this function to raft_forget_at_xact_end(). */
 static void
 forget_counts(void)
 {
@@ -89,8 +89,8 @@ raft_padding_count_sent(void)
 
 /*
  * Other nodes decode at most one event for each row and record that was sent.  This node also decodes the
- * rows that were not sent.  Some are in no event, so we also ask PostgreSQL's statistics.  Those forget
- * rows at a subscription's TRUNCATE, which calls no hook.
+ * rows that were not sent.  Some are in no event, so we also ask PostgreSQL's statistics.  The statistics
+ * are not enough by themselves, because they forget rows at a subscription's TRUNCATE, which calls no hook.
  */
 void
 raft_padding_encode(StringInfo out, bool is_empty)

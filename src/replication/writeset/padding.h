@@ -12,7 +12,7 @@
 
 #include "replication/writeset/segments.h"
 
-/* One entry of the log has positions for so many events, and a few are needed for BEGIN and COMMIT. */
+/* One log entry has positions for this many events, of which a few are needed for BEGIN and COMMIT. */
 #define RAFT_EVENTS_PER_ENTRY	4096
 
 /* Counts an event of this node, which is the change of a row or a RaftLogicalRecord. */
@@ -23,7 +23,8 @@ extern int64 raft_count_decoded_rows(Oid oid);
 
 /*
  * Call this before a relation is truncated or dropped, when PostgreSQL forgets how many of its rows the
- * transaction has written.  raft_padding_has_dropped_rows() returns true if a slot delivers such rows.
+ * transaction has written.  raft_padding_has_dropped_rows() returns true if a logical slot delivers such
+ * rows.
  */
 extern void raft_padding_before_emptying(Oid relation);
 extern bool raft_padding_has_dropped_rows(void);
@@ -37,7 +38,8 @@ extern void raft_padding_count_sent(void);
  * raft_padding_length() then returns the number.
  *
  * Appends the number to "out" as a RAFT_SEGMENT_PADDING, unless it is 0.  But if "is_empty" says that
- * nothing was encoded, this node's slots may still have events, and then the segment causes an entry.
+ * nothing was encoded, this node's logical slots may still have events, and then the segment causes an
+ * entry.
  */
 extern void raft_padding_encode(StringInfo out, bool is_empty);
 extern uint32 raft_padding_length(void);

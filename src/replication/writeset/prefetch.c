@@ -3,10 +3,10 @@
  * prefetch.c
  *	  Tells the kernel which blocks the next rows of the log will need.
  *
- * The leader's sessions wait for the disk side by side, but the applier would wait for one block
- * at a time.  So it decodes a window of rows ahead, also those of later entries, and calls
- * PrefetchBuffer() for them.  Unlike a WAL record, a row does not name its blocks: each is known
- * only when another has been read.  An update or deletion therefore takes three steps:
+ * The leader's sessions wait for the disk concurrently, but the applier would wait for one block at a time.
+ * So it decodes a window of rows ahead, also those of later entries, and calls PrefetchBuffer() for them.
+ * Unlike a WAL record, a row does not name its blocks: each is known only when another has been read.  An
+ * update or deletion therefore takes three steps:
  *
  *	1	Prefetch the leaf of the index that will find the row.
  *	2	Read that leaf, and prefetch the heap page.
@@ -79,7 +79,7 @@ typedef struct Table
 /* The rows for which we prefetch together. */
 typedef struct Window
 {
-	RaftDecoder decoder;		/* begins as a copy of the applier's */
+	RaftDecoder decoder;		/* begins as a copy of the applier's decoder */
 	Oid			first_table;	/* the table of the first row */
 	EState	   *estate;			/* its memory context holds everything of the window */
 	List	   *tables;
@@ -192,9 +192,9 @@ add_segment(Window *window, Table *table)
 }
 
 /*
- * Adds the rows that follow the current segment in the log, up to the first entry or segment that
- * could alter a table.  The applier's batch would not do: with wal_level = logical it has one
- * entry.  The reader is kept because it remembers where in the log's pages we have stopped.
+ * Adds the rows that follow the current segment in the log, up to the first entry or segment that could
+ * alter a table.  We read the log rather than the applier's batch, which has only one entry with wal_level
+ * = logical.  The reader is kept because it remembers where in the log's pages we have stopped.
  */
 static void
 add_entries(Window *window)
@@ -473,9 +473,9 @@ prefetch_window(void *arg)
 /* --- the interface --- */
 
 /*
- * Returns true if we and our index workers have read so much from a device since the last call, also by
- * prefetching, that prefetching for the n_rows rows in between would pay.  On cached data it only
- * costs time, and PostgreSQL's own counters cannot tell the disk from the kernel's cache.
+ * Returns true if prefetching would have paid for the n_rows rows since the last call, judging by how much
+ * we and our index workers have read from a device, including by prefetching.  On cached data, prefetching
+ * only costs time, and PostgreSQL's own counters cannot tell the disk from the kernel's cache.
  */
 static bool
 reads_from_disk(int n_rows)
@@ -510,7 +510,7 @@ raft_prefetch(const RaftDecoder *decoder, Oid table)
 		(raft_prefetch_mode == RAFT_PREFETCH_AUTO && reads_from_disk(n_covered)))
 		error = raft_call_in_subtransaction(prefetch_window, &window);
 
-	/* After an error, pass all rows that may have caused it, so that it does not repeat. */
+	/* After an error, skip all rows that may have caused it, so that it does not occur again. */
 	n_covered = error != NULL ? WINDOW_ROWS :
 		raft_crosses(SAMPLE_ROWS, window.n_rows == 0) ? raft_threshold(SAMPLE_ROWS) : window.n_rows;
 	n_applied = 0;

@@ -12,7 +12,7 @@
 #include "replication/writeset/decode.h"
 
 /*
- * Says where the log continues after the segment that is about to be applied: at this offset in the
+ * Tells us where the log continues after the segment that is about to be applied: at this offset in the
  * data of the entry at "index".  With index 0, raft_prefetch() does not look beyond that segment.
  */
 extern void raft_prefetch_continue_at(RaftIndex index, Size offset);

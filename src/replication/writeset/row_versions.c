@@ -40,7 +40,7 @@ XLogReaderRoutine raft_local_wal = {
 
 /*
  * WAL can be read only after it is flushed.  When we choose between reading the WAL and reading a
- * relation's pages, a flush counts as much as reading this many bytes.
+ * relation's pages, we assume that a flush costs as much as reading this many bytes.
  */
 #define FLUSH_COST		(256 * BLCKSZ)
 

@@ -46,17 +46,17 @@ typedef struct RaftVersionCounts
 typedef void (*RaftVersionVisitor) (HeapTuple row, bool is_new, void *arg);
 
 /*
- * Calls "visit" for each tuple of a system catalog that the transaction has created and not
- * deleted again (is_new is true), and for each preexisting tuple that it has updated or deleted
- * (false).  What commands before "since" have done counts as preexisting.  Adds the creations and
- * deletions that it has seen to *counts.
+ * Calls "visit" for each tuple of a system catalog that the transaction has created and not deleted again
+ * (is_new is true), and for each preexisting tuple that it has updated or deleted (false).  What commands
+ * before "since" have done is treated as preexisting.  Adds the creations and deletions that it has seen to
+ * *counts.
  */
 extern void raft_versions_visit(Relation catalog, CommandId since, RaftVersionCounts *counts,
 								RaftVersionVisitor visit, void *arg);
 
 /*
- * Does the same, but stops when it has seen n_recent creations and deletions from command "since"
- * on.  So it need not read the pages that only earlier commands have written.
+ * Like raft_versions_visit(), but stops when it has seen n_recent creations and deletions from command
+ * "since" on.  So it need not read the pages that only earlier commands have written.
  */
 extern void raft_versions_visit_recent(Relation catalog, CommandId since, int64 n_recent,
 									   RaftVersionVisitor visit, void *arg);

@@ -7,9 +7,9 @@
  * hash index that begins with some of these columns gives candidates, whose keys we compare with
  * the wanted one.  If several rows have that key, any of them will do.
  *
- * No index is trusted, since a new C library can put those of all nodes out of order.  The leader's
- * may have let a second row with the same key in, so we also compare a checksum of the other
- * columns.  And ours may not find a row, so only a scan of the table shows that one is missing.
+ * No index is trusted, since a new C library can put those of all nodes out of order.  The leader's index
+ * may have admitted a second row with the same key, so we also compare a checksum of the other columns.
+ * And our index may not find a row, so only a scan of the table shows that one is missing.
  *
  * Without such an index we "walk" through the table: one sequential scan continues from each found
  * row to the next, since the wanted rows often come in the table's order.  When the walk reaches
@@ -17,9 +17,9 @@
  * the remaining changes: we collect them in a hash table (postponed_rows.c), and find all their
  * rows in one more scan.  So the time is never quadratic in the rows of a transaction.
  *
- * A regrole value for a dropped role keeps each node's own OID (oid_aliases.c).  We take all such
- * values for equal, but an index does not.  So if the key can contain OIDs of roles or databases,
- * a row that the index does not find is no sign of corruption.
+ * A regrole value for a dropped role keeps each node's own OID (oid_aliases.c).  We treat all such values
+ * as equal, but an index does not.  So if the key can contain OIDs of roles or databases, a row that the
+ * index does not find is no sign of corruption.
  *
  * Entries are applied in log order, so no other transaction can change a row first, and we need
  * not lock it.
@@ -58,7 +58,10 @@
  */
 #define WASTE_STEP				256
 
-/* A row is hot if a unique index has returned this many old versions first.  We remember a few such rows. */
+/*
+ * We consider a row hot if a unique index has returned this many old versions of it before the current one.
+ * We remember a few such rows.
+ */
 #define HOT_VERSIONS			4
 #define HOT_ROWS				8
 
@@ -301,9 +304,10 @@ raft_search_restart(RaftSearch *search, TupleTableSlot *found)
 }
 
 /*
- * Keeps the search from taking a row that we have just updated for another one with the same key,
- * which is yet to lose that key, or which a corrupt index has let in; their checksums may be equal.  If
- * the key has all columns, rows that match are interchangeable, and we need not skip any.
+ * Prevents the search from mistaking a row that we have just updated for another row with the same key.
+ * The other row may be about to lose that key, or a corrupt index may have admitted it, and the two
+ * checksums may be equal.  If the key has all columns, rows that match are interchangeable, and we need not
+ * skip any.
  */
 void
 raft_search_skip_new_rows(RaftSearch *search)
@@ -329,8 +333,8 @@ is_skipped(const RaftSearch *search, TupleTableSlot *row)
 /*
  * Returns true if a stored row's columns outside the key have the checksum that the leader's had.
  *
- * Any checksum will do between a transaction that raft_skip() has given up and its skip entry.  The
- * entries there were made from rows that had its changes, and should not be lost with it.
+ * We accept any checksum in the entries between a transaction that raft_skip() has skipped and its skip
+ * entry.  Those entries were made from rows that had the skipped changes, and should not be lost with it.
  */
 static bool
 has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
@@ -352,8 +356,8 @@ has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
 }
 
 /*
- * Returns true if a row of the table has the values of "wanted", a received update or deletion, in
- * all columns by which rows are found, and its checksum for the others.  Nulls count as equal.
+ * Returns true if a row of the table has the values of "wanted", a received update or deletion, in all
+ * columns by which rows are found, and its checksum for the others.  Two nulls are considered equal.
  */
 static bool
 has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)

@@ -31,7 +31,7 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-/* The applier builds an unbuilt index itself if that saves each search so many pages. */
+/* The applier builds an unbuilt index itself if that saves each search this many pages. */
 #define WORTH_BUILDING_PAGES	128
 
 /* Returns the strategy number of equality in a hash index or a B-tree. */
@@ -224,10 +224,10 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 /*
  * Builds the index that choose_unbuilt() selects, if any.
  *
- * The build costs as much as a few scans, while each transaction would cost one until the
- * maintenance worker has finished.  We cannot wait for that worker, since it waits for our
- * transaction.  Our ShareLock has the launcher cancel it, but lets queries continue.  These are
- * locked out only at the end, and only if we have replaced a file that the worker had begun to write.
+ * The build costs as much as a few scans, while each transaction would cost one until the maintenance
+ * worker has finished.  We cannot wait for that worker, since it waits for our transaction.  Our ShareLock
+ * makes the launcher cancel the worker, but lets queries continue.  Queries are locked out only at the end,
+ * and only if we have replaced a file that the worker had begun to write.
  *
  * A leader's applier that keeps the locks of prepared transactions has only their few decisions to
  * apply.  Its sessions have locked the table while they wait for the index, so it scans instead.

@@ -116,7 +116,7 @@ has_short_cycle(Oid sequence)
 	FormData_pg_sequence definition;
 
 	if (tuple == NULL)
-		return false;			/* dropped meanwhile; the caller may hold no lock */
+		return false;			/* dropped concurrently; the caller may hold no lock */
 	definition = *(Form_pg_sequence) GETSTRUCT(tuple);
 	ReleaseSysCache(tuple);
 	return definition.seqcycle &&
@@ -255,7 +255,7 @@ position_kind(Relation sequence, bool was_set)
 	return POSITION_REACHED;
 }
 
-/* Opens a sequence without locking it.  The caller knows that nobody can drop it meanwhile. */
+/* Opens a sequence without locking it.  The caller knows that nobody can drop it while it is open. */
 static Relation
 open_unlocked(Oid oid)
 {

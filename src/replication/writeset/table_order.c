@@ -69,9 +69,9 @@ raft_tables_in_order(void)
 }
 
 /*
- * Counts the events up to the last one of a table that goes first.  Records of TRUNCATE count as
- * such, since one may name a table that is sent as a whole, and a consumer of logical decoding
- * would lose rows that precede it.
+ * Counts the events up to the last one of a table that goes first.  We treat a TRUNCATE record as such an
+ * event, since it may name a table that is sent as a whole, and a consumer of logical decoding would lose
+ * rows that precede it.
  */
 int64
 raft_count_first_events(const List *files, const RaftRowEvent *events, int64 n)

@@ -103,8 +103,8 @@ extern void raft_uncaptured_object_access(ObjectAccessType access, Oid object_id
 extern void raft_uncaptured_xact_event(XactEvent event);
 
 /*
- * Returns true if a table that the transaction writes is one of raft_pg's own replicated tables,
- * and then has raft_group_tables_changed() called after the commit.
+ * Returns true if a table that the transaction writes is one of raft_pg's own replicated tables, and then
+ * arranges for raft_group_tables_changed() to be called after the commit.
  */
 extern bool raft_note_own_table(Oid table);
 

@@ -60,7 +60,7 @@ extern bool raft_codec_image_varies(const RaftCodec *codec);
  */
 extern bool raft_partition_key_has_oid_aliases(Oid table);
 
-/* Raises ERROR 0A000 if that function returns true. */
+/* Raises ERROR 0A000 if raft_partition_key_has_oid_aliases() returns true. */
 extern void raft_check_partition_key(Oid table);
 
 /* --- sending and receiving --- */
@@ -92,22 +92,21 @@ extern void raft_value_describe(const RaftCodec *codec, Datum value, StringInfo 
  * Appends a constant of a stored expression, like raft_value_send() if is_sent is true, and
  * otherwise like raft_value_describe().
  *
- * Not every release of PostgreSQL keeps ALTER TYPE from changing the fields of such a constant, so
- * this also checks that composite values still fit their types.
+ * Not every release of PostgreSQL prevents ALTER TYPE from changing the fields of such a constant, so this
+ * also checks that composite values still fit their types.
  */
 extern void raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo out);
 
 /*
- * Returns true if two values on this node have bytewise the same contents, however they are
- * toasted; the type's equality operator is not used.  All OIDs of roles or databases that do not
- * exist count as equal.
+ * Returns true if two values on this node have bytewise the same contents, however they are toasted; the
+ * type's equality operator is not used.  All OIDs of roles or databases that do not exist are considered
+ * equal.
  */
 extern bool raft_value_is_same(const RaftCodec *codec, Datum one, Datum other);
 
 /*
- * Returns a hash that is equal for values that raft_value_is_same() takes for equal.  With
- * is_rough, it is cheaper and weaker: it never reads TOAST data, and for a varlena uses at most
- * the length.
+ * Returns a hash that is equal for values that raft_value_is_same() considers equal.  With is_rough, it is
+ * cheaper and weaker: it never reads TOAST data, and for a varlena uses at most the length.
  */
 extern uint32 raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough);
 

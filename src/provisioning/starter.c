@@ -241,7 +241,7 @@ bootstrap_or_join(const RaftNodeRow *wanted, const RaftGivenMembers *members, bo
  * another starter in the new database.
  */
 static bool
-attempt(const char *database, bool *has_advanced)
+attempt_next_step(const char *database, bool *has_advanced)
 {
 	RaftNodeRow wanted = {0};
 	RaftGivenMembers members = {0};
@@ -303,7 +303,7 @@ report_wait(const char *database)
 }
 
 /*
- * The starter's main loop: calls attempt(), which takes the next step toward giving the database a
+ * The starter's main loop: calls attempt_next_step(), which takes the next step toward giving the database a
  * node, each time in a new transaction and after a longer delay, until it returns true.  The
  * argument is the name of the database.
  */
@@ -323,7 +323,7 @@ starter_body(void *database)
 
 			StartTransactionCommand();
 			PushActiveSnapshot(GetTransactionSnapshot());
-			is_finished = attempt(database, &has_advanced);
+			is_finished = attempt_next_step(database, &has_advanced);
 			PopActiveSnapshot();
 			CommitTransactionCommand();
 			must_wait = !has_advanced;

@@ -121,7 +121,7 @@ collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
  * end of the entry.
  */
 static void
-store(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
+store_transaction(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *first)
 {
 	RaftInDoubt head = {.gid = string_at(first, 1),.locks = CStringGetTextDatum("")};
 	RaftInDoubt row;
@@ -198,7 +198,7 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 	bool		commits = first->type == RAFT_SEGMENT_DECISION && first->data[0] != RAFT_ROLLS_BACK;
 
 	if (first->type == RAFT_SEGMENT_PREPARE)
-		store(run, rest, first);
+		store_transaction(run, rest, first);
 	else if (!(commits ? raft_twophase_apply_stored(run, gid) : raft_in_doubt_delete(gid)))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),

@@ -233,7 +233,7 @@ raft_fallback_locks_flags(void)
  * returns false instead of waiting.
  */
 static bool
-pass_in(Oid database, Oid table, FallbackLock fallback_lock, bool may_wait)
+pass_lock_in(Oid database, Oid table, FallbackLock fallback_lock, bool may_wait)
 {
 	LOCKTAG		tag = tag_of(database, table, fallback_lock);
 
@@ -242,15 +242,15 @@ pass_in(Oid database, Oid table, FallbackLock fallback_lock, bool may_wait)
 }
 
 static bool
-pass(Oid table, FallbackLock fallback_lock, bool may_wait)
+pass_lock(Oid table, FallbackLock fallback_lock, bool may_wait)
 {
-	return pass_in(MyDatabaseId, table, fallback_lock, may_wait);
+	return pass_lock_in(MyDatabaseId, table, fallback_lock, may_wait);
 }
 
 bool
 raft_fallback_locks_exist(Oid database)
 {
-	return !pass_in(database, InvalidOid, FALLBACK_LOCK_ANY, false);
+	return !pass_lock_in(database, InvalidOid, FALLBACK_LOCK_ANY, false);
 }
 
 /*
@@ -275,7 +275,7 @@ may_exist(uint64 fallback_locked_at)
 {
 	if (fallback_locked_at == 0 || fallback_locked_at == gone_since)
 		return false;
-	if (pass(InvalidOid, FALLBACK_LOCK_ANY, false))
+	if (pass_lock(InvalidOid, FALLBACK_LOCK_ANY, false))
 		gone_since = fallback_locked_at;
 	return true;
 }
@@ -310,7 +310,7 @@ check_serializable(Oid table, bool has_fallback_locks)
 	if (!IsolationIsSerializable() || table < FirstNormalObjectId)
 		return;
 	if (has_fallback_locks &&
-		(!pass(table, FALLBACK_LOCK_SERIALIZABLE, false) || !pass(InvalidOid, FALLBACK_LOCK_SERIALIZABLE, false)))
+		(!pass_lock(table, FALLBACK_LOCK_SERIALIZABLE, false) || !pass_lock(InvalidOid, FALLBACK_LOCK_SERIALIZABLE, false)))
 		report_conflict();
 	after = pg_atomic_read_u64(&raft_group_require()->twophase->serializable_after);
 	if (after != 0 && raft_full_xid(GetTransactionSnapshot()->xmax) <= after)
@@ -383,14 +383,14 @@ pass_for_query(const PlannedStmt *query)
 	foreach_node(RangeTblEntry, entry, query->rtable)
 	{
 		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock)
-			(void) pass(entry->relid, only_inserts ? FALLBACK_LOCK_WRITE : FALLBACK_LOCK_UPDATE, true);
+			(void) pass_lock(entry->relid, only_inserts ? FALLBACK_LOCK_WRITE : FALLBACK_LOCK_UPDATE, true);
 	}
 	foreach_node(PlanRowMark, mark, query->rowMarks)
 	{
 		Oid			table = list_nth_node(RangeTblEntry, query->rtable, mark->rti - 1)->relid;
 
 		if (mark->strength != LCS_NONE &&
-			!pass(table, mark->strength == LCS_FORKEYSHARE ? FALLBACK_LOCK_KEY_SHARE : FALLBACK_LOCK_UPDATE,
+			!pass_lock(table, mark->strength == LCS_FORKEYSHARE ? FALLBACK_LOCK_KEY_SHARE : FALLBACK_LOCK_UPDATE,
 				  mark->waitPolicy != LockWaitError))
 			ereport(ERROR,
 					(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
@@ -458,13 +458,13 @@ raft_fallback_locks_before_statement(Node *statement)
 	table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
 	check_serializable(table, true);
 	since = fence_raises();
-	while (OidIsValid(table) && (copy == NULL || copy->is_from) && !pass(table, FALLBACK_LOCK_WRITE, false))
+	while (OidIsValid(table) && (copy == NULL || copy->is_from) && !pass_lock(table, FALLBACK_LOCK_WRITE, false))
 	{
-		(void) pass(table, FALLBACK_LOCK_WRITE, true);
+		(void) pass_lock(table, FALLBACK_LOCK_WRITE, true);
 		(void) await_new_fallback_locks(&since);
 	}
 	if (fallback_locked_at != gone_since && raft_statement_scope(statement) == RAFT_SCOPE_PERMANENT)
-		(void) pass(InvalidOid, FALLBACK_LOCK_WRITE, true);
+		(void) pass_lock(InvalidOid, FALLBACK_LOCK_WRITE, true);
 }
 
 /*
@@ -485,20 +485,20 @@ raft_fallback_locks_before_commit(void)
 		report_conflict();
 	if (!may_exist(fallback_locked_at))
 		return;
-	passes = !raft_changes_definitions() || pass(InvalidOid, FALLBACK_LOCK_WRITE, false);
+	passes = !raft_changes_definitions() || pass_lock(InvalidOid, FALLBACK_LOCK_WRITE, false);
 	foreach_oid(table, raft_written_relations())
-		passes = passes && pass(table, FALLBACK_LOCK_WRITE, false);
+		passes = passes && pass_lock(table, FALLBACK_LOCK_WRITE, false);
 	slist_foreach(item, raft_capture_files())
 	{
 		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, item.cur);
 
 		if (writes->old.n > 0 && !IsCatalogRelationOid(writes->file.table))
-			passes = passes && pass(writes->file.table, FALLBACK_LOCK_UPDATE, false);
+			passes = passes && pass_lock(writes->file.table, FALLBACK_LOCK_UPDATE, false);
 	}
 	foreach_ptr(const RaftHeldLock, lock, raft_held_locks())
 	{
 		if (lock->tag.locktag_type == LOCKTAG_RELATION && lock->mode == RowShareLock)
-			passes = passes && pass(lock->tag.locktag_field2, FALLBACK_LOCK_KEY_SHARE, false);
+			passes = passes && pass_lock(lock->tag.locktag_field2, FALLBACK_LOCK_KEY_SHARE, false);
 	}
 	if (!passes)
 		report_conflict();

@@ -29,7 +29,7 @@ table_oid(void)
 }
 
 static List *
-stored(void)
+stored_transactions(void)
 {
 	return OidIsValid(table_oid()) ? raft_in_doubt_list() : NIL;
 }
@@ -37,7 +37,7 @@ stored(void)
 static void
 require_none(const char *action, const char *hint)
 {
-	List	   *rows = stored();
+	List	   *rows = stored_transactions();
 
 	if (rows != NIL)
 		ereport(ERROR,
@@ -52,7 +52,7 @@ require_none(const char *action, const char *hint)
 static bool
 has_ddl(void)
 {
-	foreach_ptr(const RaftInDoubt, row, stored())
+	foreach_ptr(const RaftInDoubt, row, stored_transactions())
 	{
 		if ((row->flags & RAFT_IN_DOUBT_DDL) != 0)
 			return true;
@@ -74,18 +74,18 @@ has_locks_in(Oid database)
 static void
 release_local_prepared(void)
 {
-	if (stored() == NIL)
+	if (stored_transactions() == NIL)
 		return;
 	raft_local_prepared_lock();
-	foreach_ptr(const RaftInDoubt, row, stored())
+	foreach_ptr(const RaftInDoubt, row, stored_transactions())
 		raft_local_prepared_release(row);
 }
 
 static void
-discard(void)
+discard_transactions(void)
 {
 	release_local_prepared();
-	foreach_ptr(const RaftInDoubt, row, stored())
+	foreach_ptr(const RaftInDoubt, row, stored_transactions())
 	{
 		ereport(WARNING,
 				(errmsg("discarding this node's copy of prepared transaction \"%s\"", row->gid)));
@@ -130,5 +130,5 @@ raft_twophase_check_upgrade(const Node *statement)
 }
 
 const RaftInDoubtHooks raft_in_doubt_callbacks = {
-	require_none, has_ddl, has_locks_in, release_local_prepared, discard, roll_back_all
+	require_none, has_ddl, has_locks_in, release_local_prepared, discard_transactions, roll_back_all
 };

@@ -126,7 +126,7 @@ await_complete(void)
 }
 
 static void
-show(FunctionCallInfo fcinfo, const RaftPreparedXact *prepared)
+show_transaction(FunctionCallInfo fcinfo, const RaftPreparedXact *prepared)
 {
 	Row			row = {0};
 
@@ -161,14 +161,14 @@ raft_sql_prepared_xact(PG_FUNCTION_ARGS)
 			row->local_prepared, row->gid, row->prepared, raft_role_by_key(row->owner, NULL), MyDatabaseId
 		};
 
-		show(fcinfo, &prepared);
+		show_transaction(fcinfo, &prepared);
 		gids = lappend(gids, makeString(pstrdup(row->gid)));
 	}
 	foreach_ptr(const RaftPreparedXact, prepared, raft_prepared_xacts())
 	{
 		if (prepared->database != MyDatabaseId ||
 			!list_member(gids, makeString(pstrdup(prepared->gid))))
-			show(fcinfo, prepared);
+			show_transaction(fcinfo, prepared);
 	}
 	return (Datum) 0;
 }

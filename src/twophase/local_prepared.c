@@ -80,14 +80,14 @@ init_backends(void *array)
 
 /* A node that starts may have local prepared transactions from its last run. */
 static void
-reset(RaftGroup *group)
+reset_twophase(RaftGroup *group)
 {
 	pg_atomic_write_u32(&group->twophase->must_release, true);
 }
 
 const RaftGroupPart raft_twophase_part = {
 	.pointer = offsetof(RaftGroup, twophase),.size = sizeof(RaftTwoPhase),.init = shmem_init,
-	.backend_size = sizeof(pg_atomic_uint32),.init_backends = init_backends,.reset = reset
+	.backend_size = sizeof(pg_atomic_uint32),.init_backends = init_backends,.reset = reset_twophase
 };
 
 /* --- what a stored transaction has locked --- */
@@ -416,7 +416,7 @@ prepare_tables(const char *gid)
  * and prepares it.
  */
 static void
-restore(const void *gid, const ErrorData *failure)
+restore_transaction(const void *gid, const ErrorData *failure)
 {
 	RaftBatchRun run = {.targets.will_prepare = true};
 	const RaftInDoubt *row;
@@ -450,8 +450,8 @@ restore(const void *gid, const ErrorData *failure)
 }
 
 /*
- * Calls restore() and returns true.  After an error, logs a warning and returns false.  If the error was
- * the cancel that follows unblock_applier(), we replace its message, which would blame a user.
+ * Calls restore_transaction() and returns true.  After an error, logs a warning and returns false.  If the
+ * error was the cancel that follows unblock_applier(), we replace its message, which would blame a user.
  */
 static bool
 try_restore(RaftGroup *group, const char *gid)
@@ -459,7 +459,7 @@ try_restore(RaftGroup *group, const char *gid)
 	ErrorData  *error;
 
 	is_restoring = true;
-	error = raft_maintenance_attempt(restore, gid, NULL);
+	error = raft_maintenance_attempt(restore_transaction, gid, NULL);
 	is_restoring = false;
 	raft_stack_extend(false);
 	if (error == NULL)

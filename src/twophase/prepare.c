@@ -191,7 +191,7 @@ has_room(const char *gid)
  * other's reservations.
  */
 static void
-reserve(const char *gid)
+reserve_gid(const char *gid)
 {
 	lock_for_session(raft_gid_lock_tag(gid), ExclusiveLock);
 	(void) pg_atomic_exchange_u32(&raft_reserved_xids[raft_my_backend_slot()], GetTopTransactionId());
@@ -223,7 +223,7 @@ has_new_files(void)
  * Streamed rows are discarded and sent again, since a parallel applier can only commit them.
  */
 static List *
-encode(const char *gid)
+encode_entry(const char *gid)
 {
 	RaftStream *entry;
 	List	   *locks;
@@ -285,8 +285,8 @@ raft_twophase_prepare(const char *gid)
 	raft_client_protect_result();
 	preparing_in = group;
 	session_locks = NIL;
-	reserve(gid);
-	locks = encode(gid);
+	reserve_gid(gid);
+	locks = encode_entry(gid);
 	committer = raft_fence_committer(group);
 	committer.kind = RAFT_PENDING_PREPARE;
 	(void) raft_commit_propose(group, &committer, &raft_chunks_stream()->data, 0, false);

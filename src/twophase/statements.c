@@ -216,7 +216,7 @@ is_local(const char *gid)
  * ensure that the log never gets a second decision for the transaction.
  */
 static void
-decide(const char *gid, bool commits)
+decide_transaction(const char *gid, bool commits)
 {
 	ErrorContextCallback retryable = {error_context_stack, mark_retryable, NULL};
 	LOCKTAG		tag = raft_gid_lock_tag(gid);
@@ -282,7 +282,7 @@ raft_is_decision(const Node *statement)
  * the first snapshot could fail, or wait in GetSafeSnapshot() for a prepared transaction.
  */
 static void
-note(const TransactionStmt *statement)
+note_statement(const TransactionStmt *statement)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
@@ -301,11 +301,11 @@ raft_twophase_utility(const RaftUtility *call)
 	if (!IsA(statement, TransactionStmt))
 		raft_fallback_locks_before_statement(call->planned->utilityStmt);
 	else if (statement->kind == TRANS_STMT_PREPARE && IsTransactionState())
-		note(statement);
+		note_statement(statement);
 	else if (raft_is_decision((Node *) statement) && raft_twophase_is_replicated())
 	{
 		PreventInTransactionBlock(call->context == PROCESS_UTILITY_TOPLEVEL, name_of(statement));
-		note(statement);
+		note_statement(statement);
 		return;
 	}
 	raft_utility_next(call);
@@ -320,7 +320,7 @@ raft_twophase_xact_event(XactEvent event)
 		if (event == XACT_EVENT_PRE_PREPARE && !raft_is_applier())
 			raft_twophase_prepare(noted == NULL ? NULL : noted->gid);
 		else if (noted != NULL && noted->kind != TRANS_STMT_PREPARE)
-			decide(noted->gid, noted->kind == TRANS_STMT_COMMIT_PREPARED);
+			decide_transaction(noted->gid, noted->kind == TRANS_STMT_COMMIT_PREPARED);
 		return;
 	}
 	if (noted != NULL)

@@ -34,7 +34,7 @@ typedef struct ObjectSum
 {
 	ObjectAddress object;		/* hash key; has no padding bytes */
 	uint64		sum;			/* sum of the hashes of its catalog rows */
-	char	   *name;			/* such as "table public.item"; set only by identify() */
+	char	   *name;			/* such as "table public.item"; set only by identify_object() */
 } ObjectSum;
 
 /*
@@ -142,7 +142,7 @@ raft_checksums_of_buckets(void)
 
 /* Sets the name of an ObjectSum to its type and identity, as pg_identify_object() prints them. */
 static void
-identify(void *arg)
+identify_object(void *arg)
 {
 	ObjectSum  *entry = arg;
 
@@ -159,7 +159,7 @@ identify(void *arg)
 static char *
 name_object(ObjectSum *entry)
 {
-	ErrorData  *error = raft_call_in_subtransaction(identify, entry);
+	ErrorData  *error = raft_call_in_subtransaction(identify_object, entry);
 
 	if (error == NULL)
 		return entry->name;

@@ -118,7 +118,7 @@ typedef struct State
  * Executes a read-only query through SPI, with the active snapshot.  The rows are in SPI_tuptable.
  */
 static void
-query(const char *text)
+run_query(const char *text)
 {
 	if (SPI_execute(text, true, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not execute \"%s\"", text);
@@ -141,7 +141,7 @@ find_relations(const char *text)
 {
 	List	   *relations = NIL;
 
-	query(text);
+	run_query(text);
 	for (uint64 i = 0; i < SPI_processed; i++)
 	{
 		Named	   *relation = palloc(sizeof(Named));
@@ -220,7 +220,7 @@ take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
 
 /* Sets a column of the row to a value that is not null. */
 static void
-set(Row *row, int column, Datum datum)
+set_column(Row *row, int column, Datum datum)
 {
 	row->values[column] = datum;
 	row->nulls[column] = false;
@@ -233,8 +233,8 @@ begin_row(const State *state, const char *object)
 	Row			row = {0};
 
 	memset(row.nulls, true, sizeof(row.nulls));
-	set(&row, SUM_INDEX, Int64GetDatum((int64) state->index));
-	set(&row, SUM_OBJECT, CStringGetTextDatum(object));
+	set_column(&row, SUM_INDEX, Int64GetDatum((int64) state->index));
+	set_column(&row, SUM_OBJECT, CStringGetTextDatum(object));
 	return row;
 }
 
@@ -242,7 +242,7 @@ begin_row(const State *state, const char *object)
 static void
 set_checksum(Row *row, uint64 checksum)
 {
-	set(row, SUM_CHECKSUM, Int64GetDatum((int64) (checksum & PG_INT64_MAX)));
+	set_column(row, SUM_CHECKSUM, Int64GetDatum((int64) (checksum & PG_INT64_MAX)));
 }
 
 /* Adds the result row with a table's row count and checksum. */
@@ -252,8 +252,8 @@ put_rows(ReturnSetInfo *result, const State *state, const Named *table)
 	Row			row = begin_row(state, psprintf("rows of %s", table->name));
 	RaftChecksum sum = raft_checksum(table->oid);
 
-	set(&row, SUM_TABLE, CStringGetTextDatum(table->name));
-	set(&row, SUM_ROWS, Int64GetDatum((int64) sum.rows));
+	set_column(&row, SUM_TABLE, CStringGetTextDatum(table->name));
+	set_column(&row, SUM_ROWS, Int64GetDatum((int64) sum.rows));
 	set_checksum(&row, sum.value);
 	tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 }
@@ -263,7 +263,7 @@ put_rows(ReturnSetInfo *result, const State *state, const Named *table)
  * if the sequence descends.  So raft_verify() can compare any two positions with "<".
  */
 static Datum
-progress(const Sequence *sequence, const FormData_pg_sequence_data *value)
+sequence_progress(const Sequence *sequence, const FormData_pg_sequence_data *value)
 {
 	int64		last = sequence->ascends ? value->last_value : ~value->last_value;
 
@@ -286,9 +286,9 @@ put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
 		Row			row = begin_row(state, psprintf("position of %s", sequence->name));
 
 		set_checksum(&row, 0);
-		set(&row, SUM_REACHED, progress(sequence, &sequence->value));
+		set_column(&row, SUM_REACHED, sequence_progress(sequence, &sequence->value));
 		if (committed != NULL)
-			set(&row, SUM_COMMITTED, progress(sequence, committed));
+			set_column(&row, SUM_COMMITTED, sequence_progress(sequence, committed));
 		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 	}
 }
@@ -302,7 +302,7 @@ static void
 put_catalog_checksum(ReturnSetInfo *result, Row row, uint64 checksum)
 {
 	set_checksum(&row, checksum);
-	set(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
+	set_column(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
 	tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 }
 
@@ -322,7 +322,7 @@ put_catalogs(ReturnSetInfo *result, const State *state)
 	{
 		Row			row = begin_row(state, "bucket");
 
-		set(&row, SUM_BUCKET, Int32GetDatum(bucket));
+		set_column(&row, SUM_BUCKET, Int32GetDatum(bucket));
 		put_catalog_checksum(result, row, sums[bucket]);
 		total += sums[bucket];
 	}
@@ -347,7 +347,7 @@ put_objects(ReturnSetInfo *result, const State *state, uint64 buckets)
 static void
 put_described(ReturnSetInfo *result, const State *state, const char *text)
 {
-	query(text);
+	run_query(text);
 	for (uint64 i = 0; i < SPI_processed; i++)
 	{
 		Row			row = begin_row(state, text_value(i, 1));
@@ -372,7 +372,7 @@ put_indexes(ReturnSetInfo *result, const State *state)
 				(errcode(ERRCODE_UNDEFINED_FILE),
 				 errmsg("cannot check indexes, because the module amcheck is not installed"),
 				 errhint("Install PostgreSQL's contrib modules on each server.")));
-	query(INDEXES);
+	run_query(INDEXES);
 	raft_historic_end();
 	for (uint64 i = 0; i < SPI_processed; i++)
 	{
@@ -390,9 +390,9 @@ put_indexes(ReturnSetInfo *result, const State *state)
 		is_corrupt = error != NULL && (error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
 									   error->sqlerrcode == ERRCODE_INDEX_CORRUPTED);
 		if (error == NULL || is_corrupt)
-			set(&row, SUM_INTACT, BoolGetDatum(!is_corrupt));
+			set_column(&row, SUM_INTACT, BoolGetDatum(!is_corrupt));
 		if (error != NULL)
-			set(&row, SUM_PROBLEM, CStringGetTextDatum(error->message));
+			set_column(&row, SUM_PROBLEM, CStringGetTextDatum(error->message));
 		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 	}
 }

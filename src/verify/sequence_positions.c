@@ -69,7 +69,7 @@ has_taken_effect(const RaftSequencePositions *positions, RaftIndex index, const 
  * one.
  */
 static void
-visit(void *arg, RaftIndex index, const RaftEntry *entry)
+visit_entry(void *arg, RaftIndex index, const RaftEntry *entry)
 {
 	RaftSequencePositions *positions = arg;
 	RaftSegment segment;
@@ -116,7 +116,7 @@ raft_sequence_positions_read(RaftGroup *group, RaftIndex index)
 	{
 		MemoryContext context = MemoryContextSwitchTo(scratch);
 
-		last = raft_log_visit(reader, next, index, RAFT_ENTRY_TRANSACTION, visit, positions);
+		last = raft_log_visit(reader, next, index, RAFT_ENTRY_TRANSACTION, visit_entry, positions);
 		MemoryContextSwitchTo(context);
 		MemoryContextReset(scratch);
 		if (last == 0)			/* the log has dropped the entries in the meantime */

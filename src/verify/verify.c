@@ -127,7 +127,7 @@ expect_checksums(RaftGroup *group, uint64 number, Others *others)
  * until it is applied is pointless, because the applier pauses there for this session.
  */
 static RaftTerm
-propose(RaftGroup *group, uint64 number)
+propose_pause(RaftGroup *group, uint64 number)
 {
 	char	   *data = psprintf(UINT64_FORMAT, number);
 	RaftProposalResult result;
@@ -176,7 +176,7 @@ put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
  * all members' answers to the result.  Checks of indexes may take any time.
  */
 static void
-collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
+collect_checksums(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
 		long timeout_ms, int64 buckets)
 {
 	char	   *arguments = psprintf("%ld, %lld", timeout_ms, (long long) buckets);
@@ -195,7 +195,7 @@ collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 numbe
 	raft_deferred_unlink_request();
 	raft_pause_request(group, number);
 	own.query = psprintf("SELECT * FROM " RAFT_SCHEMA ".own_checksums(%llu, %s)",
-						 (unsigned long long) propose(group, number), arguments);
+						 (unsigned long long) propose_pause(group, number), arguments);
 	raft_ask_self(&own);
 	put_answer(result, rank_of(group->node_id, leader), &own);
 
@@ -239,7 +239,7 @@ raft_ask_checksums(ReturnSetInfo *result, long timeout_ms, int64 buckets)
 	PG_TRY();
 	{
 		expect_checksums(group, number, others);
-		collect(result, group, leader, number, others, timeout_ms, buckets);
+		collect_checksums(result, group, leader, number, others, timeout_ms, buckets);
 	}
 	PG_FINALLY();
 	{

@@ -186,7 +186,7 @@ parse_options(ArrayType *array)
  * them.
  */
 static void
-consume(const RaftSlotReader *reader)
+consume_changes(const RaftSlotReader *reader)
 {
 	RaftProposalResult result;
 
@@ -218,7 +218,7 @@ read_changes(FunctionCallInfo fcinfo, bool consumes)
 	rows.reader.done = rows.reader.failover_slot.reached;
 	raft_reader_run(&rows.reader, read_rows);
 	if (consumes && rows.reader.done > rows.reader.failover_slot.reached)
-		consume(&rows.reader);
+		consume_changes(&rows.reader);
 	ReplicationSlotRelease();
 	return (Datum) 0;
 }

@@ -21,7 +21,7 @@
 
 /* Returns a palloc'd description of a slot.  The caller holds ReplicationSlotControlLock. */
 static RaftLocalSlot *
-describe(ReplicationSlot *shared)
+describe_slot(ReplicationSlot *shared)
 {
 	RaftLocalSlot *slot = palloc(sizeof(RaftLocalSlot));
 	ReplicationSlot copy;
@@ -47,7 +47,7 @@ raft_local_slot_find(const char *name)
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	if ((shared = SearchNamedReplicationSlot(name, false)) != NULL)
-		slot = describe(shared);
+		slot = describe_slot(shared);
 	LWLockRelease(ReplicationSlotControlLock);
 	return slot;
 }
@@ -70,7 +70,7 @@ raft_local_slots(void)
 		RaftLocalSlot *slot;
 
 		if (shared->in_use && shared->data.database == MyDatabaseId &&
-			(slot = describe(shared))->is_for_failover_slot)
+			(slot = describe_slot(shared))->is_for_failover_slot)
 			slots = lappend(slots, slot);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
@@ -83,7 +83,7 @@ raft_local_slot_count_idle(const char *name, bool counts)
 	ReplicationSlot *shared;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	if ((shared = SearchNamedReplicationSlot(name, false)) != NULL && raft_local_slot_is_ours(describe(shared)))
+	if ((shared = SearchNamedReplicationSlot(name, false)) != NULL && raft_local_slot_is_ours(describe_slot(shared)))
 		raft_replication_slot_count_idle(shared, counts);
 	LWLockRelease(ReplicationSlotControlLock);
 }
@@ -106,7 +106,7 @@ is_consumed(ReplicationSlot *shared, Oid database)
 	RaftLocalSlot *slot;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	slot = shared->in_use ? describe(shared) : NULL;
+	slot = shared->in_use ? describe_slot(shared) : NULL;
 	LWLockRelease(ReplicationSlotControlLock);
 	return slot != NULL && slot->database == database && raft_local_slot_has_consumer(slot);
 }

@@ -403,7 +403,7 @@ run_step(const void *arg, const ErrorData *failure)
  * stop our work on the others.
  */
 static void
-attempt(void (*function) (const NameData *name), const NameData *name)
+attempt_step(void (*function) (const NameData *name), const NameData *name)
 {
 	static RaftLogThrottle throttle;
 	ErrorData  *error = raft_maintenance_attempt(run_step, &(Step) {function, name}, NULL);
@@ -447,19 +447,19 @@ keep_slots(void)
 	MemoryContextSwitchTo(context);
 
 	foreach_ptr(const RaftLocalSlot, slot, raft_local_slots())
-		attempt(check_slot, &slot->name);
+		attempt_step(check_slot, &slot->name);
 	foreach_ptr(const RaftFailoverSlot, failover_slot, failover_slots)
-		attempt(check_failover_slot, &failover_slot->name);
+		attempt_step(check_failover_slot, &failover_slot->name);
 	raft_group_set_slot_sync_served(group, request);
 	ConditionVariableBroadcast(&group->applied_cv);
 
 	start = raft_now();
 	foreach_ptr(const RaftFailoverSlot, failover_slot, failover_slots)
 	{
-		attempt(advance_slot, &failover_slot->name);
-		attempt(check_plugin, &failover_slot->name);
+		attempt_step(advance_slot, &failover_slot->name);
+		attempt_step(check_plugin, &failover_slot->name);
 	}
-	attempt(publish_unserved, NULL);
+	attempt_step(publish_unserved, NULL);
 	pgstat_report_stat(true);
 	if (failover_slots == NIL && raft_local_slots() == NIL)
 		return -1;

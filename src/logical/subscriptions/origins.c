@@ -71,7 +71,7 @@ static ItemPointerData last_updated;
 
 /* Returns the contents of a tuple of raft.origins.  The tuple must outlive the result. */
 static RaftOriginRow *
-deform(Relation relation, HeapTuple tuple)
+deform_origin(Relation relation, HeapTuple tuple)
 {
 	RaftOriginRow *origin = palloc(sizeof(RaftOriginRow));
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
@@ -92,7 +92,7 @@ static HeapTuple
 fetch_last_updated(Relation relation, const RaftOriginRow *key)
 {
 	HeapTuple	tuple = raft_table_fetch(relation, last_updated, GetActiveSnapshot());
-	const RaftOriginRow *row = tuple == NULL ? NULL : deform(relation, tuple);
+	const RaftOriginRow *row = tuple == NULL ? NULL : deform_origin(relation, tuple);
 
 	return row != NULL && strcmp(row->name, key->name) == 0 &&
 		row->is_subscription == key->is_subscription && row->table == key->table ? tuple : NULL;
@@ -104,7 +104,7 @@ fetch_last_updated(Relation relation, const RaftOriginRow *key)
  * too old.
  */
 static List *
-search(const RaftOriginRow *key, int n_keys)
+search_origins(const RaftOriginRow *key, int n_keys)
 {
 	Relation	relation = raft_table_open(&raft_origins_table, AccessShareLock);
 	List	   *origins = NIL;
@@ -126,7 +126,7 @@ search(const RaftOriginRow *key, int n_keys)
 			 (only = raft_table_last_row(relation, keys, n_keys, GetActiveSnapshot())) != NULL)
 		tuples = list_make1(only);
 	foreach_tuple(tuple, tuples)
-		origins = lappend(origins, deform(relation, tuple));
+		origins = lappend(origins, deform_origin(relation, tuple));
 	PopActiveSnapshot();
 	table_close(relation, AccessShareLock);
 	return origins;
@@ -139,7 +139,7 @@ raft_origin_read(const char *name, bool is_subscription, Oid table)
 	List	   *stored;
 
 	*new = (RaftOriginRow) {name, is_subscription, table,.system_id = GetSystemIdentifier()};
-	stored = search(new, 3);
+	stored = search_origins(new, 3);
 	return stored != NIL ? linitial(stored) : new;
 }
 
@@ -148,7 +148,7 @@ raft_origins_read(const char *subscription)
 {
 	RaftOriginRow key = {subscription != NULL ? subscription : "",.is_subscription = true};
 
-	return search(&key, subscription != NULL ? 2 : 0);
+	return search_origins(&key, subscription != NULL ? 2 : 0);
 }
 
 bool

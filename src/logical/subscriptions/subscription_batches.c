@@ -93,7 +93,7 @@ is_silent_keepalive(const char *data, int length)
 
 /* Adds a copy of a message to "ahead". */
 static void
-put(const char *data, int length)
+append_message(const char *data, int length)
 {
 	MemoryContext context = MemoryContextSwitchTo(ahead_context);
 	Size		size = Max(length, 0);
@@ -124,7 +124,7 @@ read_transaction(walrcv_receive_fn receive, WalReceiverConn *conn)
 		int			type = raft_received_type(data, length);
 
 		if (length != 0)
-			put(data, length);
+			append_message(data, length);
 		if (is_silent_keepalive(data, length))
 			continue;
 		if (has_begun ? type == 0 || type == LOGICAL_REP_MSG_TRUNCATE : type != LOGICAL_REP_MSG_BEGIN)
@@ -275,7 +275,7 @@ begin_batch(void)
  * work that a batch still needs.
  */
 static bool
-withhold(const Message *message, walrcv_receive_fn receive, WalReceiverConn *conn)
+withhold_message(const Message *message, walrcv_receive_fn receive, WalReceiverConn *conn)
 {
 	int			type = raft_received_type(message->data, message->length);
 
@@ -337,11 +337,11 @@ raft_batch_receive(walrcv_receive_fn receive, WalReceiverConn *conn, char **buff
 												  ALLOCSET_DEFAULT_SIZES);
 		MemoryContextReset(ahead_context);
 		memset(&ahead, 0, sizeof(ahead));
-		put(*buffer, length);
+		append_message(*buffer, length);
 	}
 	do
 		message = list_nth(ahead.messages, ahead.n_taken++);
-	while (withhold(message, receive, conn));
+	while (withhold_message(message, receive, conn));
 	raft_assert(n_withheld == 0 || raft_received_type(message->data, message->length) != 0);
 	has_passed_commit = raft_received_type(message->data, message->length) == LOGICAL_REP_MSG_COMMIT;
 	*buffer = message->data;

@@ -63,7 +63,7 @@ const RaftGroupPart raft_worker_failures_part = {
 
 /* Returns the item for a worker, or NULL.  The caller holds the mutex. */
 static Failure *
-find(RaftWorkerFailures *all, Oid subscription, Oid table)
+find_failure(RaftWorkerFailures *all, Oid subscription, Oid table)
 {
 	for (Failure *item = all->items; item < all->items + MAX_FAILURES; item++)
 	{
@@ -88,7 +88,7 @@ failure_of(Oid subscription, Oid table)
 	if (group == NULL || (fence = raft_order_fence(group)) == RAFT_FENCE_RAISED)
 		return RAFT_NO_FAILURE;
 	SpinLockAcquire(&group->worker_failures->mutex);
-	item = find(group->worker_failures, subscription, table);
+	item = find_failure(group->worker_failures, subscription, table);
 	if (item != NULL && (item->fence != fence || item->max_log_size_mb != raft_max_log_size_mb))
 		item->kind = RAFT_NO_FAILURE;
 	kind = item != NULL ? item->kind : RAFT_NO_FAILURE;
@@ -118,7 +118,7 @@ raft_worker_failure_set(RaftWorkerFailure kind)
 	all = group->worker_failures;
 	fence = raft_order_fence(group);
 	SpinLockAcquire(&all->mutex);
-	if ((item = find(all, me.subscription, me.table)) == NULL)
+	if ((item = find_failure(all, me.subscription, me.table)) == NULL)
 		item = &all->items[all->n_added++ % MAX_FAILURES];
 	*item = (Failure) {me.subscription, me.table, fence, raft_max_log_size_mb, kind};
 	SpinLockRelease(&all->mutex);

@@ -238,7 +238,7 @@ create_slot(WalReceiverConn *conn, const char *name, RAFT_CREATE_SLOT_PARAMS)
 
 /* Wraps walrcv_exec(), to rename the slot in a command such as DROP_REPLICATION_SLOT. */
 static WalRcvExecResult *
-execute(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
+execute_command(WalReceiverConn *conn, const char *query, const int n_types, const Oid *types)
 {
 	return (standard.walrcv_exec) (conn, rename_slot(query), n_types, types);
 }
@@ -266,7 +266,7 @@ check_not_two_phase(int type)
  * apply_handle_truncate() calls no hook, so we take note of a TRUNCATE when the next message is due.
  */
 static int
-receive(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
+receive_message(WalReceiverConn *conn, char **buffer, pgsocket *wait_fd)
 {
 	static XLogRecPtr before_truncate = InvalidXLogRecPtr;
 	int			length;
@@ -360,12 +360,12 @@ raft_subscription_use_slots(const char *subscription)
 
 	slot_system_id = raft_origin_read(subscription, true, InvalidOid)->system_id;
 	ours = raft_own_walreceiver_functions(&standard);
-	ours->walrcv_exec = execute;
+	ours->walrcv_exec = execute_command;
 	if (IsLogicalWorker())
 	{
 		ours->walrcv_create_slot = create_slot;
 		ours->walrcv_startstreaming = start_streaming;
-		ours->walrcv_receive = receive;
+		ours->walrcv_receive = receive_message;
 		ours->walrcv_endstreaming = end_streaming;
 	}
 }

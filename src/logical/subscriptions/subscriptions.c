@@ -261,7 +261,7 @@ check_adoption(void)
  * run concurrently with raft_start().
  */
 static void
-adopt(void)
+adopt_subscriptions(void)
 {
 	check_adoption();
 	raft_origins_adopt();
@@ -273,7 +273,7 @@ adopt(void)
  * the group still needs.
  */
 static void
-leave(bool is_last)
+prepare_to_leave(bool is_last)
 {
 	if (!raft_replicates_database())
 		return;
@@ -315,6 +315,6 @@ drop_database(Oid database)
 }
 
 const RaftSubscriptionHooks raft_subscription_callbacks = {
-	follow_catalogs, raft_origins_restore, check_adoption, adopt, leave, drop_database,
-	raft_origin_encode, raft_origin_begin_apply
+	follow_catalogs, raft_origins_restore, check_adoption, adopt_subscriptions, prepare_to_leave,
+	drop_database, raft_origin_encode, raft_origin_begin_apply
 };

@@ -44,7 +44,7 @@
 
 /* Starts a transaction, and shows "activity" as the query in pg_stat_activity. */
 static void
-begin(const char *activity)
+begin_step(const char *activity)
 {
 	raft_assert(!IsTransactionOrTransactionBlock());
 	SetCurrentStatementStartTimestamp();
@@ -53,7 +53,7 @@ begin(const char *activity)
 }
 
 static void
-commit(void)
+commit_step(void)
 {
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(TopMemoryContext);
@@ -68,9 +68,9 @@ commit(void)
 static void
 await_lockers(RaftAdoptionLock which, const char *activity)
 {
-	begin(activity);
+	begin_step(activity);
 	raft_adoption_await(which);
-	commit();
+	commit_step();
 }
 
 /* --- the capture triggers --- */
@@ -86,12 +86,12 @@ add_triggers(List *tables)
 {
 	foreach_oid(table, tables)
 	{
-		begin("creating capture triggers");
+		begin_step("creating capture triggers");
 		LockRelationOid(table, ShareUpdateExclusiveLock);
 		PushActiveSnapshot(GetTransactionSnapshot());
 		raft_replicated_begin_concurrently(table);
 		PopActiveSnapshot();
-		commit();
+		commit_step();
 	}
 }
 
@@ -105,7 +105,7 @@ await_writers(List *tables)
 {
 	List	   *tags = NIL;
 
-	begin("waiting for writers that began without capture triggers");
+	begin_step("waiting for writers that began without capture triggers");
 	foreach_oid(table, tables)
 	{
 		LOCKTAG    *tag = palloc(sizeof(LOCKTAG));
@@ -114,7 +114,7 @@ await_writers(List *tables)
 		tags = lappend(tags, tag);
 	}
 	WaitForLockersMultiple(tags, ShareLock, false);
-	commit();
+	commit_step();
 }
 
 /*
@@ -128,10 +128,10 @@ capture_all_tables(void)
 	List	   *tables;
 
 	await_lockers(RAFT_EARLIER_DDL, "waiting for DDL that began before raft_start()");
-	begin("listing tables");
+	begin_step("listing tables");
 	MemoryContextSwitchTo(TopMemoryContext);
 	tables = raft_tables_to_replicate();
-	commit();
+	commit_step();
 	add_triggers(tables);
 	await_writers(tables);
 }
@@ -185,7 +185,7 @@ await_running_xids(void)
 {
 	List	   *xids = NIL;
 
-	begin("waiting for transactions that began before raft_start()");
+	begin_step("waiting for transactions that began before raft_start()");
 	PushActiveSnapshot(GetTransactionSnapshot());
 	SPI_connect();
 	if (SPI_execute(RUNNING_XIDS, true, 0) != SPI_OK_SELECT)
@@ -202,12 +202,12 @@ await_running_xids(void)
 	PopActiveSnapshot();
 
 	/* Commit before waiting, so that our MVCC snapshot does not hold back VACUUM during the wait. */
-	commit();
+	commit_step();
 
 	StartTransactionCommand();
 	foreach_oid(xid, xids)
 		XactLockTableWait(xid, NULL, NULL, XLTW_None);
-	commit();
+	commit_step();
 }
 
 /*
@@ -219,7 +219,7 @@ await_running_xids(void)
 static void
 enter_stage(RaftAdoptionStage stage)
 {
-	begin("switching to the log");
+	begin_step("switching to the log");
 	PushActiveSnapshot(GetTransactionSnapshot());
 	if (stage == RAFT_ADOPTION_FINISHING)
 		raft_subscription_hooks->adopt();
@@ -232,7 +232,7 @@ enter_stage(RaftAdoptionStage stage)
 		raft_roles_list_all();	/* covers the roles that were created during the adoption, without
 								 * a log entry */
 	PopActiveSnapshot();
-	commit();
+	commit_step();
 	XLogFlush(XactLastCommitEnd);
 }
 
@@ -251,9 +251,9 @@ adopter_body(void *arg)
 	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("synchronous_commit", "off", PGC_SUSET, PGC_S_OVERRIDE);
 
-	begin("starting");
+	begin_step("starting");
 	stage = raft_adoption_stage();
-	commit();
+	commit_step();
 	if (stage == RAFT_ADOPTION_PREPARING)
 	{
 		capture_all_tables();

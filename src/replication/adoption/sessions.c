@@ -65,7 +65,7 @@ tag_of(RaftAdoptionLock which)
  * adoption stage that was committed before.
  */
 static void
-hold(RaftAdoptionLock which, bool for_session)
+hold_lock(RaftAdoptionLock which, bool for_session)
 {
 	LOCKTAG		tag = tag_of(which);
 	ResourceOwner owner = CurrentResourceOwner;
@@ -106,7 +106,7 @@ raft_adoption_exclude_ddl(void)
 void
 raft_adoption_stay_local(void)
 {
-	hold(RAFT_LOCAL_WRITER, false);
+	hold_lock(RAFT_LOCAL_WRITER, false);
 	raft_force_local_writes(true);
 }
 
@@ -139,7 +139,7 @@ raft_adoption_before_write(void)
 	AcceptInvalidationMessages();
 	if (raft_adoption_stage() != RAFT_ADOPTION_PREPARING)
 		return;
-	hold(RAFT_LOCAL_WRITER, false);
+	hold_lock(RAFT_LOCAL_WRITER, false);
 	raft_force_local_writes(raft_adoption_stage() == RAFT_ADOPTION_PREPARING);
 }
 
@@ -184,11 +184,11 @@ execute_holding(const RaftUtility *call, RaftAdoptionLock which)
 {
 	LOCKTAG		tag = tag_of(which);
 
-	hold(which, true);
+	hold_lock(which, true);
 	may_continue = true;
 	raft_utility_next(call);
 	may_continue = false;
-	hold(which, false);
+	hold_lock(which, false);
 	(void) LockRelease(&tag, LOCKER_MODE, true);
 }
 
@@ -215,7 +215,7 @@ raft_adoption_utility(const RaftUtility *call)
 		level = GetCommandLogLevel(statement);
 	if (level == LOGSTMT_DDL && has_to_decide() && !raft_replicates_database())
 	{
-		hold(RAFT_EARLIER_DDL, false);
+		hold_lock(RAFT_EARLIER_DDL, false);
 		is_earlier = !raft_replicates_database();
 	}
 	if (may_write(statement, level))

@@ -357,7 +357,7 @@ raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
  * "reason" and names the awaited lock. "hint" may be NULL.
  */
 static void
-report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message,
+report_blocker(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message,
 	   const char *hint)
 {
 	StringInfoData text;
@@ -417,7 +417,7 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		blocker->pid = pid;
 		blocker->canceled_at = raft_now();
 		blocker->terminated = false;
-		report(group, wait, reason,
+		report_blocker(group, wait, reason,
 			   psprintf("canceling process %d, which blocks the Raft applier", pid), NULL);
 		if (watch->may_fail(pid) && !raft_order_is_waiting(group, pid))
 			raft_signal_lock_conflict(proc, pid);
@@ -428,7 +428,7 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 			 raft_now() >= blocker->canceled_at + usual_interval(group) / 2)
 	{
 		blocker->terminated = true;
-		report(group, wait, reason,
+		report_blocker(group, wait, reason,
 			   psprintf("terminating process %d, which blocks the Raft applier", pid), NULL);
 		(void) kill(pid, SIGTERM);
 	}
@@ -456,7 +456,7 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 		else if (!watch->reported)
 		{
 			watch->reported = true;
-			report(group, wait, reason, "a prepared transaction blocks the Raft applier",
+			report_blocker(group, wait, reason, "a prepared transaction blocks the Raft applier",
 				   "Commit it or roll it back: see pg_prepared_xacts.");
 		}
 	}

@@ -107,7 +107,7 @@ set_relhasindex(Oid table)
  * nobody reads or writes an index that is not ready.
  */
 static void
-fill(Relation table, Relation index)
+fill_index(Relation table, Relation index)
 {
 	raft_assert(table->rd_rel->relhasindex);
 	if (RelationGetNumberOfBlocks(index) > 0)
@@ -124,7 +124,7 @@ fill(Relation table, Relation index)
  * This is the last transaction of a build.
  */
 static void
-complete(Relation table, Oid index)
+complete_index(Relation table, Oid index)
 {
 	validate_index(RelationGetRelid(table), index, GetActiveSnapshot());
 	raft_index_set_flags(index, RAFT_FLAGS_VALID);
@@ -151,9 +151,9 @@ build_step(const RaftUnbuilt *unbuilt)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_index_become_owner(table, unbuilt->index, &self);
 	if (is_ready)
-		complete(table, unbuilt->index);
+		complete_index(table, unbuilt->index);
 	else
-		fill(table, index);
+		fill_index(table, index);
 	raft_become_self(&self);
 	PopActiveSnapshot();
 	index_close(index, NoLock);
@@ -168,7 +168,7 @@ build_step(const RaftUnbuilt *unbuilt)
  * table blocks DDL and VACUUM between the transactions; if there is an error, the abort releases that lock.
  */
 static void
-build(const void *arg, const ErrorData *unused)
+build_index(const void *arg, const ErrorData *unused)
 {
 	const RaftUnbuilt *unbuilt = arg;
 	LockRelId	table = {unbuilt->table, MyDatabaseId};
@@ -247,7 +247,7 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 		return OUTCOME_YIELDED;
 	SetCurrentStatementStartTimestamp();	/* raft.build_time() reads it as query_start */
 	pgstat_report_activity(STATE_RUNNING, "building indexes");
-	error = raft_job_attempt(group, job, build, unbuilt, NULL);
+	error = raft_job_attempt(group, job, build_index, unbuilt, NULL);
 	if (error == NULL)
 		outcome = OUTCOME_DONE;
 	else if (raft_error_is_yield(error))

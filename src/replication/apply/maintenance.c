@@ -100,7 +100,7 @@ settle_prepared(const void *arg, const ErrorData *failure)
  * Returns the number of milliseconds after which to call this again, or -1 if nothing is left to do.
  */
 static long
-maintain(RaftGroup *group)
+do_maintenance(RaftGroup *group)
 {
 	static RaftLogThrottle throttle;
 	ErrorData  *unsettled;
@@ -157,7 +157,7 @@ maintenance_body(void *arg)
 		 */
 		raft_stack_extend(true);
 		wanted = raft_group_maintenance_wanted(group);
-		timeout = maintain(group);
+		timeout = do_maintenance(group);
 		MemoryContextReset(PortalContext);
 		pgstat_report_activity(STATE_IDLE, NULL);
 		if (timeout < 0)

@@ -158,7 +158,7 @@ stop_at_exit(int code, Datum arg)
  * is at log index "first". Does nothing if a parallel applier is still running.
  */
 static void
-start(RaftGroup *group, const RaftOrigin *origin, RaftIndex first)
+start_worker(RaftGroup *group, const RaftOrigin *origin, RaftIndex first)
 {
 	pid_t		pid;
 
@@ -216,7 +216,7 @@ raft_parallel_note(RaftGroup *group, const RaftBatch *batch)
 		 * worker begins again at chunk 0, so this bounds the work that failing workers can waste.
 		 */
 		if ((n_chunks & (n_chunks - 1)) == 0)
-			start(group, &entry->origin, raft_chunk_decode(entry->data).first);
+			start_worker(group, &entry->origin, raft_chunk_decode(entry->data).first);
 		if (!works_for(&entry->origin))
 			continue;
 		pg_atomic_write_u32(&group->parallel->n_chunks, n_chunks);
@@ -231,7 +231,7 @@ raft_parallel_note(RaftGroup *group, const RaftBatch *batch)
  * record.
  */
 static bool
-hand_over(RaftParallel *shared, RaftIndex index, RaftIndex stored)
+pass_final_entry(RaftParallel *shared, RaftIndex index, RaftIndex stored)
 {
 	shared->stored = stored;
 	pg_write_barrier();
@@ -267,7 +267,7 @@ raft_parallel_apply(RaftBatch *batch, RaftIndex stored)
 		else if (i > 0)
 			batch->n = i;
 		else
-			return hand_over(my_group->parallel, batch->first, stored);
+			return pass_final_entry(my_group->parallel, batch->first, stored);
 	}
 	return false;
 }

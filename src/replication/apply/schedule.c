@@ -154,7 +154,7 @@ search_blocked(RaftJob job, HASHACTION action)
  * no more than a few would.  The index of a constraint is too urgent to wait for its turn.
  */
 static void
-defer(RaftJob job)
+defer_job(RaftJob job)
 {
 	Blocked    *blocked = search_blocked(job, HASH_ENTER);
 
@@ -243,7 +243,7 @@ raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const 
 		return error;
 	}
 	if (attempt.is_blocked)
-		defer(job);
+		defer_job(job);
 	else if (job.priority == RAFT_MAINTAINING_INDEX && job.priority < raft_group_new_builds(group))
 		search_blocked(job, HASH_ENTER)->preemptions++;
 	if (!attempt.is_blocked || job.priority == RAFT_MAINTAINING_CONSTRAINT)

@@ -239,7 +239,7 @@ refresh_version(Oid collation)
 
 /* Does a task (RaftTask), and deletes its rows in the task's first transaction. */
 static void
-execute(const void *arg, const ErrorData *unused)
+execute_task(const void *arg, const ErrorData *unused)
 {
 	const RaftTask *task = arg;
 
@@ -305,7 +305,7 @@ try_task(RaftGroup *group, const RaftTask *task)
 {
 	MemoryContext context = raft_context_enter("raft_pg task");
 	RaftTime	start = raft_now();
-	const ErrorData *error = attempt_task(group, task, execute, task);
+	const ErrorData *error = attempt_task(group, task, execute_task, task);
 
 	if (error != NULL)
 		(void) raft_maintenance_attempt(record_failure, task, error);
@@ -318,7 +318,7 @@ try_task(RaftGroup *group, const RaftTask *task)
 /* --- many tables at once --- */
 
 /*
- * Vacuums the tables of a List of tasks.  As in execute(), their rows are deleted first, so that a VACUUM
+ * Vacuums the tables of a List of tasks.  As in execute_task(), their rows are deleted first, so that a VACUUM
  * which crashes the server does so only once.  After a restart, the remaining tables are left to autovacuum.
  */
 static void

@@ -110,13 +110,13 @@ shmem_init(void *memory)
  * raft_xids_are_ready() returns false until the next raft_xids_take_over().
  */
 static void
-reset(RaftGroup *group)
+reset_xids(RaftGroup *group)
 {
 	pg_atomic_write_u64(&group->xids->term, 0);
 }
 
 const RaftGroupPart raft_xids_part = {
-	.pointer = offsetof(RaftGroup, xids),.size = sizeof(RaftXids),.init = shmem_init,.reset = reset
+	.pointer = offsetof(RaftGroup, xids),.size = sizeof(RaftXids),.init = shmem_init,.reset = reset_xids
 };
 
 bool

@@ -224,7 +224,7 @@ add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
 
 /* Acquires each Lock in the List "arg". */
 static void
-acquire(void *arg)
+acquire_locks(void *arg)
 {
 	foreach_ptr(Lock, lock, (List *) arg)
 		LockRelationOid(lock->relation, lock->mode);
@@ -244,14 +244,14 @@ take_locks(RaftCatalogApply *state)
 	list_sort(state->locks, compare_locks);
 	for (int i = 0; state->steps != NIL && !raft_reaches(i, MAX_DEADLOCKS); i++)
 	{
-		ErrorData  *error = raft_call_in_subtransaction(acquire, state->locks);
+		ErrorData  *error = raft_call_in_subtransaction(acquire_locks, state->locks);
 
 		if (error == NULL)
 			return;
 		if (error->sqlerrcode != ERRCODE_T_R_DEADLOCK_DETECTED)
 			ReThrowError(error);
 	}
-	acquire(state->locks);
+	acquire_locks(state->locks);
 }
 
 /* --- rows --- */
@@ -432,7 +432,7 @@ store_rows(RaftCatalogApply *state)
  * this node does not have is ignored.
  */
 static void
-invalidate(RaftCatalogRecord type, Oid relation)
+invalidate_relation(RaftCatalogRecord type, Oid relation)
 {
 	/* CommandCounterIncrement() logs invalidations for decoding only if the command was used. */
 	(void) GetCurrentCommandId(true);
@@ -539,7 +539,7 @@ raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size)
 		RaftCatalogRecord type = (RaftCatalogRecord) pq_getmsgbyte(&in);
 
 		if (type == RAFT_CATALOG_INVALIDATE || type == RAFT_CATALOG_RESYNC)
-			invalidate(type, raft_receive_uint32(&in));
+			invalidate_relation(type, raft_receive_uint32(&in));
 		else if (type == RAFT_CATALOG_HEADER)
 		{
 			raft_upgrade_check_apply();

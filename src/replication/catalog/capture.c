@@ -202,7 +202,7 @@ decide_replication(RaftChanges *changes)
  * replicated catalog.
  */
 static void
-capture(void)
+capture_changes(void)
 {
 	MemoryContext context;
 
@@ -224,7 +224,7 @@ raft_catalog_xact_event(XactEvent event)
 	old_tables = NULL;
 	needs_entry = false;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
-		capture();
+		capture_changes();
 }
 
 const RaftChanges *

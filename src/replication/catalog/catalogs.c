@@ -305,7 +305,7 @@ describe_key(RaftCatalog *catalog, Relation relation)
  * invalidation, because no statement can change the columns of a system catalog.
  */
 static const RaftCatalog *
-describe(Oid oid, const Rule *rule)
+describe_catalog(Oid oid, const Rule *rule)
 {
 	Relation	relation = table_open(oid, AccessShareLock);
 	MemoryContext context = MemoryContextSwitchTo(CacheMemoryContext);
@@ -340,7 +340,7 @@ raft_catalog_get(Oid relation)
 	for (int i = 0; i < (int) lengthof(rules); i++)
 	{
 		if (strcmp(rules[i].name, name) == 0)
-			return describe(relation, &rules[i]);
+			return describe_catalog(relation, &rules[i]);
 	}
 	for (int i = 0; i < (int) lengthof(not_replicated); i++)
 	{

@@ -192,7 +192,7 @@ check_stays_temporary(Search *search, const ObjectAddress *object, const State *
  * search->rows, unless the row is not replicated (raft_row_is_local()).
  */
 static void
-visit(HeapTuple row, bool is_new, void *arg)
+visit_version(HeapTuple row, bool is_new, void *arg)
 {
 	Search	   *search = arg;
 	const RaftCatalog *catalog = search->catalog;
@@ -342,7 +342,7 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 	search->catalog = catalog;
 	search->rows = NIL;
 	raft_versions_visit(relation, search->before.snapshot->curcid, &search->changes->counts,
-						visit, search);
+						visit_version, search);
 	table_close(relation, AccessShareLock);
 	if (catalog->oid == IndexRelationId && search->rows != NIL)
 		use_validity_for_group(search);

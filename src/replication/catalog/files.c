@@ -160,7 +160,7 @@ raft_files_note_altered(Oid relation)
  * relfilenode) in by_old_file.
  */
 static RaftFileChange *
-find(HTAB *entries, Oid first, Oid second)
+find_relation(HTAB *entries, Oid first, Oid second)
 {
 	const Entry *entry = hash_search(entries, (Oid[]) {first, second}, HASH_FIND, NULL);
 
@@ -172,10 +172,10 @@ find(HTAB *entries, Oid first, Oid second)
  * created if necessary, and enters the relation in the hash tables.
  */
 static void
-enter(Relations *relations, RaftChange *version)
+enter_relation(Relations *relations, RaftChange *version)
 {
 	Form_pg_class form = RAFT_FORM(pg_class, version->row);
-	RaftFileChange *change = find(relations->by_oid, form->oid, 0);
+	RaftFileChange *change = find_relation(relations->by_oid, form->oid, 0);
 
 	if (change == NULL)
 	{
@@ -340,7 +340,7 @@ is_sent_whole(const RaftFileChange *table)
 static void
 decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 {
-	const RaftFileChange *whole = find(relations->by_oid, table, 0);
+	const RaftFileChange *whole = find_relation(relations->by_oid, table, 0);
 
 	if (!may_keep_file(change))
 		return;
@@ -378,8 +378,8 @@ static void
 take_old_file(Relations *relations, RaftFileChange *change)
 {
 	Form_pg_class form = NEW_FORM(change);
-	RaftFileChange *file_source = find(relations->by_old_file, form->reltablespace, change->file);
-	RaftFileChange *toast = find(relations->by_oid, form->reltoastrelid, 0);
+	RaftFileChange *file_source = find_relation(relations->by_old_file, form->reltablespace, change->file);
+	RaftFileChange *toast = find_relation(relations->by_oid, form->reltoastrelid, 0);
 
 	if (toast != NULL)
 		toast->table = change->oid;
@@ -498,7 +498,7 @@ typedef enum Pass
  * pg_class row that is sent.
  */
 static void
-decide(Relations *relations, RaftFileChange *change, Pass pass)
+decide_file(Relations *relations, RaftFileChange *change, Pass pass)
 {
 	char		kind = NEW_FORM(change)->relkind;
 	bool		is_open = !OidIsValid(change->file_source);
@@ -535,13 +535,13 @@ raft_files_decide(RaftChanges *changes, List *classes)
 	};
 
 	foreach_ptr(RaftChange, row, classes)
-		enter(&relations, row);
+		enter_relation(&relations, row);
 	for (Pass pass = PASS_OLD_FILES; pass <= PASS_RESULT; pass++)
 	{
 		foreach_ptr(RaftFileChange, change, relations.all)
 		{
 			if (change->new != NULL)
-				decide(&relations, change, pass);
+				decide_file(&relations, change, pass);
 		}
 	}
 	changes->relations = relations.all;

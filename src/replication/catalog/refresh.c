@@ -123,7 +123,7 @@ typedef struct Refresh
  * replaces it by the leader's OID of that relation.
  */
 static void
-renumber(const Refresh *refresh, Oid *oid)
+renumber_oid(const Refresh *refresh, Oid *oid)
 {
 	if (*oid == refresh->old[0] || *oid == refresh->old[1])
 		*oid = refresh->new[*oid == refresh->old[1]];
@@ -144,20 +144,20 @@ change_row(const Refresh *refresh, Oid catalog, HeapTuple row)
 
 		form->relfilenode = form->oid;
 		form->relispopulated = form->relkind != RELKIND_MATVIEW || refresh->is_populated;
-		renumber(refresh, &form->oid);
-		renumber(refresh, &form->reltoastrelid);
+		renumber_oid(refresh, &form->oid);
+		renumber_oid(refresh, &form->reltoastrelid);
 	}
 	else if (catalog == AttributeRelationId)
-		renumber(refresh, &RAFT_FORM(pg_attribute, row)->attrelid);
+		renumber_oid(refresh, &RAFT_FORM(pg_attribute, row)->attrelid);
 	else if (catalog == IndexRelationId)
 	{
-		renumber(refresh, &RAFT_FORM(pg_index, row)->indexrelid);
-		renumber(refresh, &RAFT_FORM(pg_index, row)->indrelid);
+		renumber_oid(refresh, &RAFT_FORM(pg_index, row)->indexrelid);
+		renumber_oid(refresh, &RAFT_FORM(pg_index, row)->indrelid);
 	}
 	else
 	{
-		renumber(refresh, &RAFT_FORM(pg_depend, row)->objid);
-		renumber(refresh, &RAFT_FORM(pg_depend, row)->refobjid);
+		renumber_oid(refresh, &RAFT_FORM(pg_depend, row)->objid);
+		renumber_oid(refresh, &RAFT_FORM(pg_depend, row)->refobjid);
 	}
 }
 

@@ -121,7 +121,7 @@ raft_relations_begin(void (*after_relation) (Oid))
  * creates an entry that says that the relation keeps its file.
  */
 static Change *
-enter(RaftRelations *relations, Oid oid)
+enter_relation(RaftRelations *relations, Oid oid)
 {
 	bool		found;
 	Change	   *change = hash_search(relations->by_oid, &oid, HASH_ENTER, &found);
@@ -185,7 +185,7 @@ for_each_change(RaftRelations *relations, void (*function) (RaftRelations *, Cha
  * names.
  */
 static RaftRelFile
-locate(Form_pg_class form, Oid number)
+locate_file(Form_pg_class form, Oid number)
 {
 	return (RaftRelFile) {
 		OidIsValid(form->reltablespace) ? form->reltablespace : MyDatabaseTableSpace,
@@ -197,11 +197,11 @@ void
 raft_relations_note_deleted(RaftRelations *relations, HeapTuple row)
 {
 	Form_pg_class form = RAFT_FORM(pg_class, row);
-	Change	   *change = enter(relations, form->oid);
+	Change	   *change = enter_relation(relations, form->oid);
 
 	change->is_deleted = true;
 	change->old_kind = form->relkind;
-	change->old_file = locate(form, form->relfilenode);
+	change->old_file = locate_file(form, form->relfilenode);
 	change->frees_file = RELKIND_HAS_STORAGE(form->relkind) && !IsCatalogRelationOid(form->oid);
 }
 
@@ -213,7 +213,7 @@ static RaftRelFile
 choose_file(Form_pg_class form)
 {
 	form->relfilenode = raft_new_file_number(form->reltablespace, form->relpersistence);
-	return locate(form, form->relfilenode);
+	return locate_file(form, form->relfilenode);
 }
 
 /*
@@ -309,7 +309,7 @@ find_indexed_table(Change *change)
 static HeapTuple
 take_file(RaftRelations *relations, Change *change, HeapTuple row)
 {
-	Change	   *file_source = enter(relations, change->file_source);
+	Change	   *file_source = enter_relation(relations, change->file_source);
 	HeapTuple	old_row = raft_catalog_object(RelationRelationId, change->file_source, NULL);
 	Form_pg_class form = RAFT_FORM(pg_class, row);
 	Form_pg_class old = old_row == NULL ? NULL : RAFT_FORM(pg_class, old_row);
@@ -352,7 +352,7 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 {
 	HeapTuple	row = heap_copytuple(sent);
 	Form_pg_class form = RAFT_FORM(pg_class, row);
-	Change	   *change = enter(relations, form->oid);
+	Change	   *change = enter_relation(relations, form->oid);
 	bool		has_storage = RELKIND_HAS_STORAGE(form->relkind);
 
 	if (form->relpersistence == RELPERSISTENCE_TEMP ||
@@ -385,7 +385,7 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
  * over.  If the relation is dropped, also removes its cumulative statistics and relcache entry.
  */
 static void
-drop(RaftRelations *relations, Change *change)
+drop_relation(RaftRelations *relations, Change *change)
 {
 	if (change->frees_file)
 		raft_drop_file_at_commit(change->old_file);
@@ -398,7 +398,7 @@ drop(RaftRelations *relations, Change *change)
 void
 raft_relations_drop(RaftRelations *relations)
 {
-	for_each_change(relations, drop);
+	for_each_change(relations, drop_relation);
 }
 
 /* --- indexes --- */
@@ -439,7 +439,7 @@ void
 raft_relations_complete_index(RaftRelations *relations, HeapTuple row, HeapTuple old)
 {
 	Form_pg_index index = RAFT_FORM(pg_index, row);
-	Change	   *change = enter(relations, index->indexrelid);
+	Change	   *change = enter_relation(relations, index->indexrelid);
 	bool		is_valid = index->indisvalid;
 
 	if (!change->is_inserted)
@@ -544,7 +544,7 @@ is_urgent(RaftRelations *relations, Relation table, Relation index)
 
 /* Builds an index if is_due(), or leaves the build to the maintenance worker. */
 static void
-build(RaftRelations *relations, Change *change)
+build_index(RaftRelations *relations, Change *change)
 {
 	Relation	table;
 	Relation	index;
@@ -588,7 +588,7 @@ build(RaftRelations *relations, Change *change)
  * "arg" is the RaftRelations.
  *
  * The snapshot worker must not keep the locks that it takes here, because raft_locks_release_early() could
- * not release them later.  That is safe, since nothing but that worker changes the table before build()
+ * not release them later.  That is safe, since nothing but that worker changes the table before build_index()
  * locks it again.
  */
 static void
@@ -619,12 +619,12 @@ fill_ahead(void *arg)
 }
 
 /*
- * Calls build() for each index.
+ * Calls build_index() for each index.
  *
  * A build needs a subtransaction, since it may fail.  But at the end of each, AtSubCommit_smgr() and
  * AtEOSubXact_RelationCache() visit all files and relations that the transaction has made.  So if these
  * are many, we first fill all indexes in one subtransaction.  An error does not undo that for the earlier
- * indexes, and we go on with the next.  build() then repeats the one that has failed, and handles the error.
+ * indexes, and we go on with the next.  build_index() then repeats the one that has failed, and handles the error.
  */
 static void
 build_all(RaftRelations *relations, bool is_early)
@@ -641,7 +641,7 @@ build_all(RaftRelations *relations, bool is_early)
 			ReThrowError(error);
 		CHECK_FOR_INTERRUPTS();
 	}
-	for_each_change(relations, build);
+	for_each_change(relations, build_index);
 }
 
 void
@@ -698,7 +698,7 @@ prepare_file(RaftRelations *relations, Change *change)
 	if (RELKIND_HAS_TABLE_AM(change->kind) && change->file_source != change->oid)
 	{
 		foreach_oid(index, RelationGetIndexList(relation))
-			enter(relations, index)->kind = RELKIND_INDEX;
+			enter_relation(relations, index)->kind = RELKIND_INDEX;
 	}
 	relation_close(relation, AccessShareLock);
 }
@@ -725,7 +725,7 @@ prepare_index(RaftRelations *relations, Change *change)
 		 raft_task_exists(RAFT_TASK_REINDEX, change->file_source, true)))
 		raft_task_add(RAFT_TASK_REINDEX, change->oid, NULL);
 	if (change->needs_build && IsToastNamespace(get_rel_namespace(change->oid)))
-		build(relations, change);
+		build_index(relations, change);
 }
 
 void

@@ -115,7 +115,7 @@ relabel_array(Datum value, Oid element)
  * that each node may replace (builtin_functions.h).
  */
 static void
-deform(const RaftCatalog *catalog, HeapTuple tuple, Values *row)
+deform_row(const RaftCatalog *catalog, HeapTuple tuple, Values *row)
 {
 	const int	options = Anum_pg_attribute_attoptions - 1;
 
@@ -172,7 +172,7 @@ raft_row_send(StringInfo out, const RaftCatalog *catalog, HeapTuple tuple)
 	int			begin;
 	uint32		size;
 
-	deform(catalog, tuple, &row);
+	deform_row(catalog, tuple, &row);
 	pq_sendint32(out, catalog->oid);
 	for (int i = 0; i < catalog->descriptor->natts; i++)
 	{
@@ -191,7 +191,7 @@ raft_row_send_key(StringInfo out, const RaftCatalog *catalog, HeapTuple tuple)
 {
 	Values		row;
 
-	deform(catalog, tuple, &row);
+	deform_row(catalog, tuple, &row);
 	pq_sendint32(out, catalog->oid);
 	for (int i = 0; i < catalog->n_keys; i++)
 		send_column(out, catalog, &row, catalog->keys[i].sk_attno - 1);
@@ -409,7 +409,7 @@ raft_row_checksum(const RaftCatalog *catalog, HeapTuple tuple, bool with_names)
 	uint64		checksum;
 
 	initStringInfo(&bytes);
-	deform(catalog, tuple, &row);
+	deform_row(catalog, tuple, &row);
 	if (catalog->oid == RelationRelationId && raft_storage_is_discarded(RAFT_FORM(pg_class, tuple)))
 		row.values[Anum_pg_class_relrewrite - 1] = ObjectIdGetDatum(InvalidOid);
 	for (int i = 0; i < catalog->descriptor->natts; i++)
@@ -443,8 +443,8 @@ raft_rows_are_equal(const RaftCatalog *catalog, HeapTuple one, HeapTuple other)
 	Values		first;
 	Values		second;
 
-	deform(catalog, one, &first);
-	deform(catalog, other, &second);
+	deform_row(catalog, one, &first);
+	deform_row(catalog, other, &second);
 	for (int i = 0; i < catalog->descriptor->natts; i++)
 	{
 		Form_pg_attribute column = TupleDescAttr(catalog->descriptor, i);

@@ -147,7 +147,7 @@ locked_relations(void)
  * large for a segment.
  */
 static void
-keep(RaftStream *stream)
+keep_step_data(RaftStream *stream)
 {
 	if (!raft_exceeds(stream->data.len, MAX_STEP_BYTES))
 		return;
@@ -159,7 +159,7 @@ keep(RaftStream *stream)
 static void
 append_step(StringInfo out, const RaftChanges *changes)
 {
-	RaftStream	stream = {.drain = keep};
+	RaftStream	stream = {.drain = keep_step_data};
 
 	if (sent.since == 0)
 		sent.defined = raft_defined_latest();

@@ -176,7 +176,7 @@ switch_catalog(RaftStore *store, const RaftCatalog *catalog)
  * OID is invalid, or is already the last element.
  */
 static void
-remember(RaftStore *store, List **list, Oid oid)
+remember_oid(RaftStore *store, List **list, Oid oid)
 {
 	MemoryContext context = MemoryContextSwitchTo(store->context);
 
@@ -204,15 +204,15 @@ raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
 	if (catalog->oid == RelationRelationId)
 		raft_relations_note_deleted(store->relations, row);
 	else if (catalog->oid == ConstraintRelationId)
-		remember(store, &store->domains, RAFT_FORM(pg_constraint, row)->contypid);
+		remember_oid(store, &store->domains, RAFT_FORM(pg_constraint, row)->contypid);
 	else if (catalog->oid == ProcedureRelationId)
-		remember(store, &store->functions, RAFT_FORM(pg_proc, row)->oid);
+		remember_oid(store, &store->functions, RAFT_FORM(pg_proc, row)->oid);
 	else if (catalog->oid == StatisticExtRelationId)
-		remember(store, &store->statistics, RAFT_FORM(pg_statistic_ext, row)->oid);
+		remember_oid(store, &store->statistics, RAFT_FORM(pg_statistic_ext, row)->oid);
 	else if (catalog->oid == SubscriptionRelationId)
-		remember(store, &store->subscriptions, RAFT_FORM(pg_subscription, row)->oid);
+		remember_oid(store, &store->subscriptions, RAFT_FORM(pg_subscription, row)->oid);
 	else if (catalog->oid == SubscriptionRelRelationId)
-		remember(store, &store->synchronizing, RAFT_FORM(pg_subscription_rel, row)->srsubid);
+		remember_oid(store, &store->synchronizing, RAFT_FORM(pg_subscription_rel, row)->srsubid);
 	else if (catalog->oid == AttributeRelationId && store->is_unrelated &&
 			 RAFT_FORM(pg_attribute, row)->attnum > 0)
 		RemoveStatistics(RAFT_FORM(pg_attribute, row)->attrelid,
@@ -267,7 +267,7 @@ complete_attribute(RaftStore *store, RaftRow *row, HeapTuple old)
 		RemoveStatistics(column->attrelid, column->attnum);
 	if (old != NULL && !column->attisdropped &&
 		column->atttypid != RAFT_FORM(pg_attribute, old)->atttypid)
-		remember(store, &store->retyped, column->attrelid);
+		remember_oid(store, &store->retyped, column->attrelid);
 
 	/*
 	 * An existing column keeps this node's fast default (attmissingval), unless it is dropped.  A
@@ -351,7 +351,7 @@ check_subscription(HeapTuple old)
  * it is modified in place or replaced.
  */
 static void
-complete(RaftStore *store, RaftRow *row)
+complete_row(RaftStore *store, RaftRow *row)
 {
 	Oid			first = *(Oid *) GETSTRUCT(row->tuple);
 
@@ -396,14 +396,14 @@ note_inserted(RaftStore *store, const RaftRow *row)
 	for (int i = 0; i < (int) lengthof(hints); i++)
 	{
 		if (hints[i].catalog == catalog)
-			remember(store, &store->hinted[i],
+			remember_oid(store, &store->hinted[i],
 					 DatumGetObjectId(raft_row_value(row->catalog, row->tuple, hints[i].relation,
 													 &isnull)));
 	}
 	if (catalog == ConstraintRelationId)
-		remember(store, &store->domains, RAFT_FORM(pg_constraint, row->tuple)->contypid);
+		remember_oid(store, &store->domains, RAFT_FORM(pg_constraint, row->tuple)->contypid);
 	if (catalog == SubscriptionRelationId)
-		remember(store, &store->subscriptions, RAFT_FORM(pg_subscription, row->tuple)->oid);
+		remember_oid(store, &store->subscriptions, RAFT_FORM(pg_subscription, row->tuple)->oid);
 	if (catalog == EventTriggerRelationId)
 		store->has_login_trigger |=
 			strcmp(NameStr(RAFT_FORM(pg_event_trigger, row->tuple)->evtevent), "login") == 0;
@@ -458,7 +458,7 @@ raft_store_insert(RaftStore *store, const RaftRow *sent)
 	RaftRow		row = {sent->catalog, heap_copytuple(sent->tuple), sent->constants};
 
 	switch_catalog(store, row.catalog);
-	complete(store, &row);
+	complete_row(store, &row);
 	row.tuple = compress_to_fit(store->catalog, row.catalog, row.tuple);
 	CatalogTupleInsertWithInfo(store->catalog, row.tuple, store->indexes);
 	note_inserted(store, &row);

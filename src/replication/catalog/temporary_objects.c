@@ -106,7 +106,7 @@ query_rule_of(Oid relation, Snapshot snapshot)
  * only once.  "known" supplies the MVCC snapshot, and the cached results of earlier searches.
  */
 static Oid
-search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
+search_dependencies(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 {
 	Oid			key[] = {class_id, object_id};
 	const Answer *answer = hash_search(known->answers, key, HASH_FIND, NULL);
@@ -127,7 +127,7 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 				raft_catalog_dependencies(class_id, object_id, known->snapshot))
 	{
 		Oid			schema = needed->objsubid != 0 ? InvalidOid :
-			search(known, needed->refclassid, needed->refobjid, visited);
+			search_dependencies(known, needed->refclassid, needed->refobjid, visited);
 
 		if (OidIsValid(schema))
 			return schema;
@@ -138,7 +138,7 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 	 * rule depends on the view.  So follow the rule's dependencies, too.
 	 */
 	return class_id != RelationRelationId ? InvalidOid :
-		search(known, RewriteRelationId, query_rule_of(object_id, known->snapshot), visited);
+		search_dependencies(known, RewriteRelationId, query_rule_of(object_id, known->snapshot), visited);
 }
 
 /*
@@ -164,11 +164,11 @@ temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
 	}
 	context = raft_context_enter("raft_pg search");
 	visited = create_answers(CurrentMemoryContext);
-	schema = search(known, class_id, object_id, visited);
+	schema = search_dependencies(known, class_id, object_id, visited);
 	((Answer *) hash_search(known->answers, key, HASH_ENTER, NULL))->schema = schema;
 
 	/*
-	 * If the object's dependencies lead to no temporary schema, then all objects that search() has
+	 * If the object's dependencies lead to no temporary schema, then all objects that search_dependencies() has
 	 * visited on the way are permanent, so cache that for each of them.
 	 */
 	hash_seq_init(&status, visited);
@@ -238,7 +238,7 @@ terminate_session(Oid schema)
  * takes make one of the two processes wait for the other.
  */
 static void
-evict(Oid schema)
+evict_schema(Oid schema)
 {
 	int			number = raft_temp_schema_number(schema);
 	Oid			both[] = {
@@ -326,12 +326,12 @@ raft_temporary_evict(const List *created, const List *changed)
 	foreach_ptr(const ObjectAddress, object, is_used ? changed : NIL)
 		schemas = add_dependent_schemas(schemas, known, object->classId, object->objectId);
 	foreach_oid(schema, schemas)
-		evict(schema);
+		evict_schema(schema);
 }
 
 void
 raft_temporary_evict_all(void)
 {
 	foreach_oid(schema, raft_temporary_schemas())
-		evict(schema);
+		evict_schema(schema);
 }

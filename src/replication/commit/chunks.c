@@ -150,7 +150,7 @@ await_applied(const Sender *sender, RaftIndex index)
  * with.
  */
 static RaftProposalResult
-propose(const Sender *sender)
+propose_chunk(const Sender *sender)
 {
 	RaftSlots  *slots = sender->group->slots;
 	RaftProposalResult result;
@@ -182,13 +182,13 @@ propose(const Sender *sender)
  * worker has exited, or the write fence no longer lets the transaction commit.
  */
 static RaftIndex
-place(const Sender *sender)
+place_chunk(const Sender *sender)
 {
 	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 
 	for (;;)
 	{
-		RaftProposalResult result = propose(sender);
+		RaftProposalResult result = propose_chunk(sender);
 
 		if (result.outcome == RAFT_OUTCOME_PLACED)
 			return result.index;
@@ -241,7 +241,7 @@ send_chunk(Sender *sender, const char *bytes, Size size)
 	raft_order_at_fence(sender->group, MyProcPid);
 	if (raft_crosses(WINDOW_BYTES, n >= sender->window))
 		await_applied(sender, index_of(sender, n - sender->window));
-	sender->indexes[n % sender->window] = place(sender);
+	sender->indexes[n % sender->window] = place_chunk(sender);
 	raft_order_at_fence(sender->group, 0);
 	sender->is_released = index_of(sender, n) == 0;
 	if (sender->is_released && outgoing.is_committing)
@@ -281,7 +281,7 @@ begin_sending(void)
  * whole write set still fits into a single entry.
  */
 static void
-drain(RaftStream *stream)
+drain_stream(RaftStream *stream)
 {
 	StringInfo	data = &stream->data;
 	Size		size;
@@ -308,7 +308,7 @@ raft_chunks_stream(void)
 	{
 		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
-		outgoing.stream.drain = drain;
+		outgoing.stream.drain = drain_stream;
 		initStringInfo(&outgoing.stream.data);
 		MemoryContextSwitchTo(context);
 	}
@@ -360,7 +360,7 @@ raft_chunks_finish(void)
 	uint8		end[RAFT_CHUNK_HEAD];
 	Sender	   *sender;
 
-	drain(&outgoing.stream);
+	drain_stream(&outgoing.stream);
 	if ((sender = outgoing.sender) == NULL)
 		return;
 	if (data->len > 0)

@@ -40,7 +40,7 @@ send_task(StringInfo out, RaftTaskKind kind, Oid object)
 }
 
 static void
-remember(RaftTaskKind kind, Oid object)
+remember_task(RaftTaskKind kind, Oid object)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
@@ -89,7 +89,7 @@ remember_tables(const VacuumStmt *statement, RaftTaskKind kind)
 		if (table != NULL && raft_task_applies_to(kind, table) &&
 			(are_named || table->relkind != RELKIND_TOASTVALUE) &&
 			((owns_database && !table->relisshared) || raft_may_maintain(table->oid, GetUserId())))
-			remember(kind, table->oid);
+			remember_task(kind, table->oid);
 	}
 }
 
@@ -103,7 +103,7 @@ raft_repeated_after_statement(Node *node)
 		raft_is_worker() || raft_writes_are_local() || !raft_replicates_database())
 		return;
 	if (IsA(node, AlterCollationStmt))
-		remember(RAFT_TASK_REFRESH, get_collation_oid(((AlterCollationStmt *) node)->collname, true));
+		remember_task(RAFT_TASK_REFRESH, get_collation_oid(((AlterCollationStmt *) node)->collname, true));
 	else if (IsA(node, VacuumStmt))
 	{
 		if (vacuum->is_vacuumcmd && !raft_option_is_on(vacuum->options, "only_database_stats"))
@@ -113,7 +113,7 @@ raft_repeated_after_statement(Node *node)
 			remember_tables(vacuum, RAFT_TASK_ANALYZE);
 	}
 	else if (raft_find_database(((AlterDatabaseRefreshCollStmt *) node)->dbname) == MyDatabaseId)
-		remember(RAFT_TASK_REFRESH, DEFAULT_COLLATION_OID);
+		remember_task(RAFT_TASK_REFRESH, DEFAULT_COLLATION_OID);
 }
 
 bool

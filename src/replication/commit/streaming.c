@@ -71,7 +71,7 @@ static uint64 needed_bytes = 0;
 
 /* Discards all that was streamed.  Unless streaming has ended, it begins again with later rows. */
 static void
-discard(void)
+discard_streamed(void)
 {
 	int			n = n_restarts + 1;
 
@@ -88,7 +88,7 @@ raft_streaming_check(void)
 {
 	if (TransactionIdIsValid(innermost) &&
 		(!raft_is_current_xid(innermost) || !raft_capture_can_stream() || is_encoding))
-		discard();
+		discard_streamed();
 }
 
 const RaftChanges *
@@ -239,7 +239,7 @@ raft_streaming_consider(Relation table, RaftTableWrites *writes)
 		rows = writes->n_captured / GROWTH;
 	writes->stream_at = writes->n_captured + rows;
 	if (raft_steps_are_outdated())
-		discard();
+		discard_streamed();
 	send_portion(table, writes);
 }
 

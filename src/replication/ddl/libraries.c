@@ -210,7 +210,7 @@ list_needs(const List *extensions)
 
 /* Returns an SQL condition that is true on a server that meets the requirement. */
 static char *
-condition(const Need *need)
+need_condition(const Need *need)
 {
 	if (need->kind == NEED_VERSION)
 		return psprintf("(%s, %s) IN (SELECT name, version FROM versions)",
@@ -236,14 +236,14 @@ make_query(const List *needs)
 	foreach(cell, needs)
 		appendStringInfo(&query, "%sSELECT %d WHERE NOT (%s)",
 						 cell == list_head(needs) ? "" : " UNION ALL ",
-						 foreach_current_index(cell), condition(lfirst(cell)));
+						 foreach_current_index(cell), need_condition(lfirst(cell)));
 	appendStringInfoString(&query, " ORDER BY 1");
 	return query.data;
 }
 
 /* Raises the error for a requirement of an extension that the named member does not meet. */
 static void
-refuse(const Need *need, const char *member)
+refuse_extension(const Need *need, const char *member)
 {
 	const RaftExtension *extension = need->extension;
 
@@ -279,7 +279,7 @@ check_answer(const List *needs, const RaftAnswer *answer)
 		return;
 	number = atoi(raft_answer_text(answer, 0));
 	if (number >= 0 && number < list_length(needs))
-		refuse(list_nth(needs, number), answer->name);
+		refuse_extension(list_nth(needs, number), answer->name);
 }
 
 void

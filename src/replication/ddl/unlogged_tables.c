@@ -29,7 +29,7 @@
  * pages.
  */
 static void
-reset(Oid oid)
+reset_table(Oid oid)
 {
 	Relation	table = try_relation_open(oid, AccessShareLock);
 
@@ -66,7 +66,7 @@ reset_all(void)
 	{
 		StartTransactionCommand();
 		PushActiveSnapshot(GetTransactionSnapshot());
-		reset(RAFT_FORM(pg_class, tuple)->oid);
+		reset_table(RAFT_FORM(pg_class, tuple)->oid);
 		PopActiveSnapshot();
 		CommitTransactionCommand();
 	}

@@ -296,7 +296,7 @@ claim_jobs(RaftPoolJob *jobs, uint64 *round, bool wants_to_exit)
  * claimed jobs, or may have been woken for some.
  */
 static void
-detach(dsm_segment *segment, Datum arg)
+detach_pool(dsm_segment *segment, Datum arg)
 {
 	SpinLockAcquire(&pool->mutex);
 	pool->has_failed |= (pool->working & MY_BIT) != 0 || ((pool->attached & MY_BIT) != 0 && pool->backlog > 0);
@@ -310,7 +310,7 @@ detach(dsm_segment *segment, Datum arg)
 
 /* Joins the pool, or exits if its applier has given it up. */
 static void
-attach(void)
+attach_pool(void)
 {
 	dsm_segment *segment;
 
@@ -318,7 +318,7 @@ attach(void)
 	if ((segment = dsm_attach(me.pool)) == NULL)
 		proc_exit(0);
 	pool = dsm_segment_address(segment);
-	on_dsm_detach(segment, detach, (Datum) 0);
+	on_dsm_detach(segment, detach_pool, (Datum) 0);
 	raft_pool_publish_pid(me, true);
 	SpinLockAcquire(&pool->mutex);
 	pool->latches[me.number] = MyLatch;
@@ -329,7 +329,7 @@ attach(void)
 
 /* The main loop.  Returns when this worker is no longer needed. */
 static void
-serve(void)
+serve_pool(void)
 {
 	RaftTime	busy_at = raft_now();
 
@@ -390,10 +390,10 @@ worker_body(void *arg)
 	raft_execution.process = RAFT_PROCESS_APPLIER;
 	raft_force_applier_settings();
 	entered_context = AllocSetContextCreate(TopMemoryContext, "raft_pg index settings", ALLOCSET_SMALL_SIZES);
-	attach();
+	attach_pool();
 	PG_TRY();
 	{
-		serve();
+		serve_pool();
 		end_transaction();
 	}
 	PG_CATCH();

@@ -176,7 +176,7 @@ is_empty_btree(Relation table, Relation index)
 		RelationGetNumberOfBlocks(table) == 0;
 }
 
-/* The arguments of fill(). */
+/* The arguments of fill_index(). */
 typedef struct Fill
 {
 	Relation	table;
@@ -187,7 +187,7 @@ typedef struct Fill
 
 /* Calls index_build() as a Fill says, with an MVCC snapshot. */
 static void
-fill(void *arg)
+fill_index(void *arg)
 {
 	const Fill *task = arg;
 	IndexInfo  *info = raft_storage_is_empty_unlogged(task->table) ?
@@ -219,17 +219,17 @@ raft_index_fill(Relation table, Oid oid, bool is_strict)
 	if (is_empty_btree(table, index))
 		raft_btree_initialize(index);
 	else if (is_strict || !task.checks_unique || IsToastRelation(table))
-		fill(&task);
-	else if (!raft_index_check_duplicates(oid, fill, &task))
+		fill_index(&task);
+	else if (!raft_index_check_duplicates(oid, fill_index, &task))
 	{
 		RelationTruncate(index, 0);
 		task.checks_unique = false;
-		fill(&task);
+		fill_index(&task);
 	}
 	index_close(index, RowExclusiveLock);
 }
 
-/* The arguments of build(), which builds one index in a subtransaction. */
+/* The arguments of build_index(), which builds one index in a subtransaction. */
 typedef struct Build
 {
 	Relation	table;
@@ -246,7 +246,7 @@ typedef struct Build
  * subtransaction would hand it to the top transaction, out of reach of raft_locks_release_early().
  */
 static void
-build(void *arg)
+build_index(void *arg)
 {
 	const Build *task = arg;
 	Relation	index = index_open(task->index, RowExclusiveLock);
@@ -302,7 +302,7 @@ raft_index_mark_built(Oid index)
 static bool
 try_build(Relation table, Oid index, int limit_ms, bool can_wait)
 {
-	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms, false});
+	ErrorData  *error = raft_call_in_subtransaction(build_index, &(Build) {table, index, limit_ms, false});
 
 	if (error != NULL && (!can_wait || ShutdownRequestPending))
 		ReThrowError(error);
@@ -397,7 +397,7 @@ raft_index_provide(Relation table, Oid oid)
 	index_close(index, NoLock);
 	if (cannot_fail)
 	{
-		build(&(Build) {table, oid, 0, false});
+		build_index(&(Build) {table, oid, 0, false});
 		raft_index_mark_built(oid);
 	}
 	else if (limit_ms < 0)
@@ -419,7 +419,7 @@ raft_index_fill_ahead(Relation table, Relation index, bool is_urgent)
 		return false;
 	PG_TRY();
 	{
-		build(&(Build) {table, RelationGetRelid(index), limit_ms, true});
+		build_index(&(Build) {table, RelationGetRelid(index), limit_ms, true});
 	}
 	PG_FINALLY();
 	{

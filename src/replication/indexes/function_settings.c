@@ -402,7 +402,8 @@ find_item(const List *items, const char *name)
  * Empties the custom settings that were undefined in the leader's session.  "items" is the list of settings that
  * the leader has sent: it has such a name without a value, or does not have the name and contains "*".
  *
- * We cannot make them undefined, because PostgreSQL never removes a placeholder: even RESET leaves an empty string.
+ * We cannot make them undefined, because PostgreSQL never removes a placeholder: even RESET leaves an empty
+ * string.
  */
 static void
 empty_undefined_settings(const List *items)

@@ -284,7 +284,7 @@ leave_to_builder(RaftInserter *inserter)
 	inserter->is_loading = false;
 }
 
-/* The arguments of recheck(): a row that has been inserted into the table's i-th open index. */
+/* The arguments of recheck_row(): a row that has been inserted into the table's i-th open index. */
 typedef struct Recheck
 {
 	ResultRelInfo *table;
@@ -299,7 +299,7 @@ typedef struct Recheck
  * that a former leader has yet to abort.
  */
 static void
-recheck(void *arg)
+recheck_row(void *arg)
 {
 	const Recheck *task = arg;
 	Relation	table = task->table->ri_RelationDesc;
@@ -320,7 +320,7 @@ recheck(void *arg)
 static void
 check_duplicate(ResultRelInfo *table, int i, EState *estate, TupleTableSlot *row)
 {
-	(void) raft_index_check_duplicates(table->ri_IndexRelationDescs[i]->rd_id, recheck,
+	(void) raft_index_check_duplicates(table->ri_IndexRelationDescs[i]->rd_id, recheck_row,
 									   &(Recheck) {table, i, estate, row});
 }
 

@@ -306,7 +306,7 @@ catch_up_and_lock(Rebuild *rebuild)
 
 /* Adds the rows that an index does not have after raft_index_fill(), and leaves the table locked. */
 static void
-complete(Relation table, Relation index)
+complete_index(Relation table, Relation index)
 {
 	IndexInfo  *info = raft_index_info(index);
 	Rebuild		rebuild = {
@@ -381,7 +381,7 @@ raft_index_rebuild(Oid oid, bool is_strict)
 		raft_index_become_owner(table, oid, &self);
 		raft_index_fill(table, oid, is_strict);
 		raft_injection_point("rebuild_filled");
-		complete(table, index);
+		complete_index(table, index);
 		raft_become_self(&self);
 		TransferPredicateLocksToHeapRelation(index);
 		raft_index_set_flags(oid, RAFT_FLAGS_VALID);	/* valid, but not for older transactions */

@@ -98,7 +98,7 @@ raft_index_may_fail(Relation index)
  * is being dropped, or no longer exists.
  */
 static RaftUnbuilt *
-describe(Oid index)
+describe_unbuilt(Oid index)
 {
 	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
 	Form_pg_index form;
@@ -121,7 +121,7 @@ raft_unbuilt_list(void)
 
 	foreach_oid(index, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
 	{
-		RaftUnbuilt *unbuilt = describe(index);
+		RaftUnbuilt *unbuilt = describe_unbuilt(index);
 
 		if (unbuilt != NULL)
 			all = lappend(all, unbuilt);
@@ -134,7 +134,7 @@ raft_is_unbuilt(Oid index)
 {
 	RaftIndexRow row;
 
-	return describe(index) != NULL && raft_replicates_database() &&
+	return describe_unbuilt(index) != NULL && raft_replicates_database() &&
 		raft_index_row_read(index, &row) && row.is_unbuilt;
 }
 
@@ -146,7 +146,7 @@ raft_unbuilt_of(Relation table)
 	foreach_oid(index, RelationGetIndexList(table))
 	{
 		if (!get_index_isvalid(index) && raft_is_unbuilt(index))
-			all = lappend(all, describe(index));
+			all = lappend(all, describe_unbuilt(index));
 	}
 	return all;
 }
@@ -174,7 +174,7 @@ raft_unbuilt_begin(Oid index)
 	row.error = NULL;
 	raft_index_row_store(&row);
 	raft_assert(!get_index_isvalid(index));
-	unbuilt = describe(index);
+	unbuilt = describe_unbuilt(index);
 	has_new_unbuilt = true;
 	has_new_constraint |= unbuilt != NULL && unbuilt->is_constraint;
 }

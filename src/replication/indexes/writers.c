@@ -207,7 +207,7 @@ cancel_builder(int pid)
  * the statement wanted to do with the table, and "code" is the SQLSTATE.
  */
 static void
-refuse(const char *verb, const RaftUnbuilt *unbuilt, int code, const char *detail, const char *hint)
+refuse_statement(const char *verb, const RaftUnbuilt *unbuilt, int code, const char *detail, const char *hint)
 {
 	ereport(ERROR,
 			(errcode(code),
@@ -230,21 +230,21 @@ check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, 
 	int			builder;
 
 	if (raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
-		refuse(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 			   psprintf("The last attempt to build it has failed: %s", row.error),
 			   "Remove the cause, drop the index, or transfer the leadership.");
 	if (group == NULL || !raft_group_is_running(group))
-		refuse(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 			   "The node is not running.", "Call raft_start(), or use REINDEX.");
 	if (LockTimeout > 0 && waited >= (RaftTime) LockTimeout * 1000)
-		refuse(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
+		refuse_statement(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
 			   "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
 	builder = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
 	if (unbuilt->is_constraint && cancel_builder(builder))
 		return;
 	if (waited >= (RaftTime) DeadlockTimeout * 1000 &&
 		waits_for_us(builder, MAX_CHAIN))
-		refuse(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
+		refuse_statement(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
 			   "The worker that builds it waits for this transaction.", "Retry the transaction.");
 }
 
@@ -350,7 +350,7 @@ raft_indexes_check_written(Oid table)
 	RaftUnbuilt unbuilt = {raft_unbuilt_constraint(table), table, true};
 
 	if (OidIsValid(unbuilt.index))
-		refuse("write", &unbuilt, ERRCODE_T_R_SERIALIZATION_FAILURE,
+		refuse_statement("write", &unbuilt, ERRCODE_T_R_SERIALIZATION_FAILURE,
 			   "Rows were written without a check of its constraint.", "Retry the transaction.");
 }
 
@@ -564,7 +564,7 @@ check_dump(Oid table)
 		if (index != NULL && !index->indisvalid &&
 			(index->indrelid == table ||
 			 (!OidIsValid(table) && get_rel_relkind(index->indrelid) == RELKIND_MATVIEW)))
-			refuse("dump", &(RaftUnbuilt) {index->indexrelid, index->indrelid, false},
+			refuse_statement("dump", &(RaftUnbuilt) {index->indexrelid, index->indrelid, false},
 				   ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would not have that index.",
 				   "Dump another node, or retry when raft_check() no longer reports the index.");
 	}

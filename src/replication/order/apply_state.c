@@ -87,7 +87,7 @@ shmem_init(void *memory)
 }
 
 static void
-reset(RaftGroup *group)
+reset_applying(RaftGroup *group)
 {
 	RaftApplying *applying = group->applying;
 
@@ -99,7 +99,7 @@ reset(RaftGroup *group)
 
 const RaftGroupPart raft_applying_part = {
 	.pointer = offsetof(RaftGroup, applying),.size = sizeof(RaftApplying),.init = shmem_init,
-	.reset = reset,.applier_ended = raft_applying_end
+	.reset = reset_applying,.applier_ended = raft_applying_end
 };
 
 RaftWorkerKind

@@ -98,7 +98,7 @@ pass_samples(RaftThrottle *throttle)
  * costly to commit, and no queue starves.
  */
 static void
-grant(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
+grant_room(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 {
 	uint64_t	room = WINDOW(max_lag);
 	uint64_t	wanted[RAFT_THROTTLE_QUEUES];
@@ -154,7 +154,7 @@ raft_throttle_observe(RaftThrottle *throttle, RaftTime now, RaftTime max_lag, Ra
 	if (!pass_samples(throttle) && !is_due && applied != 0)
 		return false;
 	if (applied != 0 && now < throttle->progress_at + 2 * (max_lag + throttle->longest_pause))
-		grant(throttle, max_lag, (now - throttle->granted_at) / 2);
+		grant_room(throttle, max_lag, (now - throttle->granted_at) / 2);
 	else
 	{
 		for (int i = 0; i < RAFT_THROTTLE_QUEUES; i++)

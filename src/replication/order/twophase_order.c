@@ -18,7 +18,7 @@
  * already, or have another local prepared transaction.
  */
 static RaftVerdict
-judge(const RaftCommitOrder *order, const RaftCommitter *committer)
+judge_statement(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
 	RaftCommitter without_exemption = *committer;
 
@@ -33,7 +33,7 @@ judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 RaftVerdict
 raft_twophase_order_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter *committer)
 {
-	RaftVerdict verdict = judge(order, committer);
+	RaftVerdict verdict = judge_statement(order, committer);
 	RaftPendingKind kind = committer->kind;
 
 	if (verdict != RAFT_VERDICT_ACCEPTED)

@@ -75,7 +75,7 @@ is_from_governor(const List *records)
  * (raft_roles_database_confirm()).  takes_password is copied to the result.
  */
 static Applying
-begin(const List *records, bool takes_password)
+begin_applying(const List *records, bool takes_password)
 {
 	Applying	applying = {.takes_password = takes_password};
 
@@ -466,7 +466,7 @@ let_members_connect(const Applying *applying)
  * on the database.
  */
 static void
-apply(const Applying *applying, const List *records)
+apply_records(const Applying *applying, const List *records)
 {
 	raft_other_logs_await(of_kind(records, RAFT_RECORD_LOG_INDEX));
 	if (applying->governs)
@@ -491,9 +491,9 @@ apply(const Applying *applying, const List *records)
 void
 raft_roles_apply(const List *records)
 {
-	Applying	applying = begin(records, false);
+	Applying	applying = begin_applying(records, false);
 
-	apply(&applying, records);
+	apply_records(&applying, records);
 	if (applying.governs)
 		raft_roles_database_confirm();
 }
@@ -501,10 +501,10 @@ raft_roles_apply(const List *records)
 void
 raft_roles_install(const List *records, bool takes_password, bool is_first)
 {
-	Applying	applying = begin(records, takes_password);
+	Applying	applying = begin_applying(records, takes_password);
 
 	applying.by_name = is_first && list_length(raft_replicated_databases()) == 1;
-	apply(&applying, records);
+	apply_records(&applying, records);
 }
 
 /* Comparator for bsearch(): compares a name with that of the RaftRecord in a ListCell. */
@@ -517,7 +517,7 @@ compare_name(const void *name, const void *cell)
 void
 raft_roles_install_drops(const List *records, bool is_first)
 {
-	Applying	applying = begin(records, false);
+	Applying	applying = begin_applying(records, false);
 	List	   *roles = of_kind(records, RAFT_RECORD_ROLE);
 	List	   *dropped = NIL;
 

@@ -102,7 +102,7 @@ report_unavailable(Oid database, const char *detail)
  * outcome.  Raises an ERROR only for an interrupt, which leaves open whether the entry is committed.
  */
 static RaftOutcome
-propose(Oid database, uint8 kind, const void *data, Size size)
+propose_entry(Oid database, uint8 kind, const void *data, Size size)
 {
 	RaftProposalResult result = raft_propose_to(database, kind, data, size);
 
@@ -120,7 +120,7 @@ try_finish(Oid database, const uint8 *id, bool commits)
 	Finish		finish = {.kind = commits ? RAFT_FINISH_COMMITTED : RAFT_FINISH_ABORTED};
 
 	memcpy(finish.id, id, UUID_LEN);
-	return propose(database, RAFT_ENTRY_FINISH, &finish, sizeof(finish)) == RAFT_OUTCOME_APPLIED;
+	return propose_entry(database, RAFT_ENTRY_FINISH, &finish, sizeof(finish)) == RAFT_OUTCOME_APPLIED;
 }
 
 void
@@ -135,7 +135,7 @@ raft_cross_group_finish(Oid database, const uint8 *id, bool commits)
  * the coordinator's answer.  Only if the coordinator's database "is_dropped" can we do without one.
  */
 static bool
-decide(const RaftCrossGroupChange *change, RaftOutcome outcome, bool is_dropped)
+decide_change(const RaftCrossGroupChange *change, RaftOutcome outcome, bool is_dropped)
 {
 	if (is_dropped)
 		raft_assert(change->is_abandoned && outcome != RAFT_OUTCOME_APPLIED);
@@ -146,7 +146,7 @@ decide(const RaftCrossGroupChange *change, RaftOutcome outcome, bool is_dropped)
 
 /* Finishes a transaction as its coordinator says.  Returns false if it stays in doubt. */
 static bool
-settle(const RaftCrossGroupChange *change)
+settle_change(const RaftCrossGroupChange *change)
 {
 	RaftOutcome outcome = RAFT_OUTCOME_STOPPED;
 	uint8		head[RAFT_REQUEST_HEAD];
@@ -165,10 +165,10 @@ settle(const RaftCrossGroupChange *change)
 		/* An applier that keeps failing would not get to our question. */
 		raft_group_get_applier(group, &applier);
 		if (applier.last_error_time == 0)
-			outcome = propose(database, RAFT_ENTRY_ABORT, head, sizeof(head));
+			outcome = propose_entry(database, RAFT_ENTRY_ABORT, head, sizeof(head));
 	}
 	return (outcome == RAFT_OUTCOME_APPLIED || outcome == RAFT_OUTCOME_FAILED) &&
-		decide(change, outcome, false);
+		decide_change(change, outcome, false);
 }
 
 List *
@@ -188,7 +188,7 @@ raft_cross_group_settle(Oid database)
 	{
 		RaftGroup  *group = raft_group_find(change->participant);
 
-		if (group != NULL && raft_group_role(group) == RAFT_LEADER && !settle(change))
+		if (group != NULL && raft_group_role(group) == RAFT_LEADER && !settle_change(change))
 			in_doubt = lappend(in_doubt, change);
 	}
 	AcceptInvalidationMessages();
@@ -307,7 +307,7 @@ raft_cross_group_discard(int64 database_id)
 	foreach_ptr(const RaftCrossGroupChange, change, raft_cross_group_list(InvalidOid))
 	{
 		if (change->database_id == database_id && change->is_abandoned)
-			is_done &= decide(change, RAFT_OUTCOME_STOPPED, true);
+			is_done &= decide_change(change, RAFT_OUTCOME_STOPPED, true);
 	}
 	return is_done;
 }
@@ -431,7 +431,7 @@ propose_pieces(Oid database, StringInfo entry, const StringInfoData *records)
 		pq_sendint32(entry, offset);
 		size = Min(records->len - offset, (int) raft_max_command_bytes() - entry->len);
 		pq_sendbytes(entry, records->data + offset, size);
-		if (propose(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
+		if (propose_entry(database, RAFT_ENTRY_PREPARE, entry->data, entry->len) != RAFT_OUTCOME_APPLIED)
 			report_unavailable(database, "It does not commit entries at present.");
 		if (!raft_cross_group_is_prepared_in(database))
 			report_unavailable(database, "Its leader has changed.");
@@ -509,7 +509,7 @@ raft_cross_group_request_id(void)
  * interrupts, so a cancel merely ends the wait.
  */
 static void
-announce(RaftGroup *group, Oid database, bool is_commit)
+announce_outcome(RaftGroup *group, Oid database, bool is_commit)
 {
 	RaftTime	deadline = raft_deadline_in(raft_wait_timeout_ms);
 	Finish		finish = {.kind = is_commit ? RAFT_FINISH_COMMITTED : RAFT_FINISH_ABANDONED};
@@ -542,7 +542,7 @@ raft_cross_group_after_transaction(bool is_commit)
 		RaftGroup  *group = raft_group_find(database);
 
 		if (group != NULL)
-			announce(group, database, is_commit);
+			announce_outcome(group, database, is_commit);
 		if (group != NULL && raft_cross_group_is_prepared_in(database))
 			raft_group_want_maintenance(group);
 	}

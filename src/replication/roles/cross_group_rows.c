@@ -101,7 +101,7 @@ raft_cross_group_need_role(const char *name)
 
 /* Makes *change describe the row with these values, but keeps the objects that it has already. */
 static void
-summarize(RaftCrossGroupChange *change, const Datum *values)
+summarize_row(RaftCrossGroupChange *change, const Datum *values)
 {
 	change->participant = MyDatabaseId;
 	memcpy(change->id, DatumGetPointer(values[COLUMN_ID]), UUID_LEN);
@@ -146,7 +146,7 @@ raft_cross_group_publish(RaftGroup *group)
 
 		raft_table_deform(&raft_cross_group_table, table, tuple, values, nulls);
 		n = Min(n + 1, RAFT_MAX_CROSS_GROUP);
-		summarize(&rows[n - 1], values);
+		summarize_row(&rows[n - 1], values);
 		has_abandoned |= rows[n - 1].is_abandoned;
 	}
 	PopActiveSnapshot();

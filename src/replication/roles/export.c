@@ -56,7 +56,7 @@ acquire_roles_lock(LOCKMODE mode)
 
 /* Returns true if the group of this database is the one that replicates this server's roles. */
 static bool
-governs(void)
+governs_roles(void)
 {
 	return raft_roles_database() == MyDatabaseId;
 }
@@ -73,7 +73,7 @@ describe_roles(Snapshot snapshot)
 	bool		has_list = raft_listed_roles_exist(snapshot);
 	List	   *records;
 
-	if (!governs())
+	if (!governs_roles())
 		return NIL;
 	records = list_make1(raft_describe_role(InvalidOid, snapshot));
 	foreach_tuple(tuple, raft_catalog_all(AuthIdRelationId, snapshot))
@@ -93,7 +93,7 @@ describe_roles(Snapshot snapshot)
 void
 raft_roles_list_all(void)
 {
-	if (!governs())
+	if (!governs_roles())
 		return;
 	foreach_tuple(tuple, raft_catalog_all(AuthIdRelationId, NULL))
 		raft_role_list(NameStr(RAFT_FORM(pg_authid, tuple)->rolname));
@@ -203,7 +203,7 @@ static List *
 describe_changed_roles(const RaftRoleChanges *changes)
 {
 	List	   *records = list_copy(changes->records);
-	bool		has_list = governs();
+	bool		has_list = governs_roles();
 
 	foreach_oid(role, changes->roles)
 	{
@@ -260,7 +260,7 @@ List *
 raft_roles_placeholders(const List *roles)
 {
 	List	   *unlisted = NIL;
-	bool		has_list = roles != NIL && governs();
+	bool		has_list = roles != NIL && governs_roles();
 
 	foreach_oid(role, roles)
 	{

@@ -75,7 +75,7 @@ raft_record_differs(const RaftRecord *a, const RaftRecord *b, RaftRecordKind kin
 
 /* Comparator for list_sort(): orders records by name, and then by grantor. */
 static int
-compare(const ListCell *left, const ListCell *right)
+compare_records(const ListCell *left, const ListCell *right)
 {
 	const RaftRecord *a = lfirst(left);
 	const RaftRecord *b = lfirst(right);
@@ -87,7 +87,7 @@ compare(const ListCell *left, const ListCell *right)
 void
 raft_records_sort(List *records)
 {
-	list_sort(records, compare);
+	list_sort(records, compare_records);
 }
 
 /* --- encoding and decoding --- */

@@ -125,7 +125,7 @@ wal_growth(void)
  * Also adds the indexes to the snapshot's progress.
  */
 static void
-estimate(void)
+estimate_needs(void)
 {
 	PGresult   *rows = raft_remote_query(SIZES);
 	int64		growth = XLogIsNeeded() ? wal_growth() : 0;
@@ -155,7 +155,7 @@ estimate(void)
  * system does not tell.  This makes just one system call, so a signal handler may use it.
  */
 static bool
-lacks(Disk *disk, int64 bytes)
+is_short_of_space(Disk *disk, int64 bytes)
 {
 	struct statvfs system;
 
@@ -188,7 +188,7 @@ check_disks(void)
 	raft_progress_count_blocks();
 	foreach_ptr(Disk, disk, disks)
 	{
-		if (full_disk == NULL && lacks(disk, 0))
+		if (full_disk == NULL && is_short_of_space(disk, 0))
 			full_disk = disk;
 	}
 	if (full_disk != NULL)
@@ -198,10 +198,10 @@ check_disks(void)
 void
 raft_disk_space_begin(void)
 {
-	estimate();
+	estimate_needs();
 	foreach_ptr(Disk, disk, disks)
 	{
-		if (lacks(disk, disk->needed))
+		if (is_short_of_space(disk, disk->needed))
 			report_full(disk);
 	}
 	timer = RegisterTimeout(USER_TIMEOUT, check_disks);

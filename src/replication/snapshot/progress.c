@@ -35,7 +35,7 @@ static uint64 published_bytes = 0;	/* part of table_bytes added to status.bytes_
  * views and the process that asked for the snapshot read it.
  */
 static void
-publish(void)
+publish_status(void)
 {
 	raft_publish(&my_group->snapshots->status, &status);
 }
@@ -82,7 +82,7 @@ raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *request)
 		.least = request->least,
 		.failed = status.failed,.failed_at = status.failed_at,.error = status.error
 	};
-	publish();
+	publish_status();
 	before_shmem_exit(end_at_exit, (Datum) 0);
 	return true;
 }
@@ -91,7 +91,7 @@ void
 raft_progress_set_source(const char *name)
 {
 	strlcpy(status.source, name, sizeof(status.source));
-	publish();
+	publish_status();
 }
 
 void
@@ -102,7 +102,7 @@ raft_progress_set_phase(RaftSnapshotPhase phase)
 		status.copying = GetCurrentTimestamp();
 	if (phase == RAFT_SNAPSHOT_INSTALLING)
 		status.bytes_done = status.bytes;	/* the source's indexes may have been larger */
-	publish();
+	publish_status();
 }
 
 void
@@ -111,7 +111,7 @@ raft_progress_set_size(RaftIndex index, uint32 tables, uint64 bytes)
 	status.index = index;
 	status.tables = tables;
 	status.bytes = bytes;
-	publish();
+	publish_status();
 }
 
 void
@@ -124,7 +124,7 @@ raft_progress_received(uint64 bytes)
 		return;
 	status.bytes_done += table_bytes - published_bytes;
 	published_bytes = table_bytes;
-	publish();
+	publish_status();
 }
 
 /*
@@ -138,7 +138,7 @@ raft_progress_table_done(uint64 size)
 	status.tables_done++;
 	status.bytes_done += size - published_bytes;
 	table_bytes = published_bytes = 0;
-	publish();
+	publish_status();
 }
 
 void
@@ -169,7 +169,7 @@ raft_progress_index_done(Oid oid)
 		return;
 	status.bytes_done += DatumGetInt64(DirectFunctionCall1(pg_table_size, ObjectIdGetDatum(oid)));
 	status.bytes = Max(status.bytes, status.bytes_done);
-	publish();
+	publish_status();
 }
 
 void
@@ -191,7 +191,7 @@ raft_progress_end(const ErrorData *error, bool tries_again)
 					 status.source, error != NULL ? error->message : NULL);
 	status.failed = error != NULL ? status.failed + 1 : 0;
 	status.is_running = false;
-	publish();
+	publish_status();
 	if (!tries_again)
 		raft_snapshot_finish(my_group, my_request);
 }

@@ -56,7 +56,7 @@ shmem_init(void *memory)
  * A request that the stopped group has left unserved would block all later ones, so it ends here.
  */
 static void
-reset(RaftGroup *group)
+reset_snapshots(RaftGroup *group)
 {
 	raft_snapshot_finish(group, raft_snapshot_last_request(group));
 	raft_publish(&group->snapshots->installed, NULL);
@@ -68,7 +68,7 @@ reset(RaftGroup *group)
 
 const RaftGroupPart raft_snapshots_part = {
 	.pointer = offsetof(RaftGroup, snapshots),.compute_size = shmem_size,.init = shmem_init,
-	.reset = reset
+	.reset = reset_snapshots
 };
 
 /* --- the last snapshot that was installed --- */

@@ -58,7 +58,7 @@ raft_rows_put(StringInfo batch, const RaftCodec **codecs, TupleTableSlot *row)
 
 /* Raises an error about malformed data from raft.stored_rows(), unless "holds" is true. */
 static void
-check(bool holds)
+check_format(bool holds)
 {
 	if (!holds)
 		ereport(ERROR,
@@ -77,7 +77,7 @@ read_batch(Rows *rows)
 
 	if (!raft_remote_copy_row(&batch, 1))
 		return false;
-	check(batch.len > 0);
+	check_format(batch.len > 0);
 	rows->decoder.next = batch.data;
 	rows->decoder.end = batch.data + batch.len;
 	return true;
@@ -95,7 +95,7 @@ read_row(void *argument, Datum *values, bool *nulls)
 
 	if (rows->decoder.next == rows->decoder.end && !read_batch(rows))
 		return false;
-	check(raft_decode_row(&rows->decoder, &operation, values, nulls, rows->unchanged) &&
+	check_format(raft_decode_row(&rows->decoder, &operation, values, nulls, rows->unchanged) &&
 		  operation == RAFT_ROW_INSERTED);
 	return true;
 }
@@ -107,7 +107,7 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
 
 	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->oid));
-	check(read_batch(&rows));
+	check_format(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, table);
 	raft_storage_load(table, read_row, &rows);
 	raft_context_leave(context);

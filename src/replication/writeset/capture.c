@@ -133,7 +133,7 @@ void		(*raft_streaming_hook) (Relation table, RaftTableWrites *writes) = NULL;
 
 /* Resets this file's variables when TopTransactionContext, into which they point, is reset. */
 static void
-forget(void)
+forget_writes(void)
 {
 	file_hash = NULL;
 	slist_init(&files);
@@ -161,7 +161,7 @@ raft_capture_register_xid(void)
 
 	if (xid == recent_writer)
 		return;
-	raft_forget_at_xact_end(forget);
+	raft_forget_at_xact_end(forget_writes);
 	context = MemoryContextSwitchTo(TopTransactionContext);
 
 	/*
@@ -178,7 +178,7 @@ raft_capture_register_xid(void)
 void
 raft_capture_end_streaming(void)
 {
-	raft_forget_at_xact_end(forget);
+	raft_forget_at_xact_end(forget_writes);
 	can_stream = false;
 }
 
@@ -220,7 +220,7 @@ set_first_xid(TransactionId *mark)
  * is only one file, "recent" points to it and there is no hash table.
  */
 static RaftTableWrites *
-find(RaftFile file)
+find_file(RaftFile file)
 {
 	WritesSlot *slot;
 
@@ -237,7 +237,7 @@ find(RaftFile file)
  * new size but the old array.  A savepoint can survive that error, so we restore the old state.
  */
 static void
-insert(RaftTableWrites *writes)
+insert_file(RaftTableWrites *writes)
 {
 	bool		found;
 #if PG_VERSION_NUM >= 170000
@@ -263,9 +263,9 @@ insert(RaftTableWrites *writes)
  * Returns the RaftTableWrites of a file, creating an empty one at the transaction's first write.
  */
 static RaftTableWrites *
-enter(RaftFile file)
+enter_file(RaftFile file)
 {
-	RaftTableWrites *writes = find(file);
+	RaftTableWrites *writes = find_file(file);
 
 	if (writes != NULL)
 		return recent = writes;
@@ -275,10 +275,10 @@ enter(RaftFile file)
 	if (recent != NULL && file_hash == NULL)
 	{
 		file_hash = writes_create(TopTransactionContext, 2, NULL);
-		insert(recent);
+		insert_file(recent);
 	}
 	if (file_hash != NULL)
-		insert(writes);
+		insert_file(writes);
 	slist_push_head(&files, &writes->link);
 	return recent = writes;
 }
@@ -298,7 +298,7 @@ begin_write(Relation table)
 	RaftTableWrites *writes;
 
 	raft_capture_register_xid();
-	writes = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
+	writes = enter_file((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
 	if (raft_is_current_xid(writes->first_xid))
 		return writes;
 	CurrentResourceOwner = CurTransactionResourceOwner;
@@ -613,27 +613,27 @@ raft_capture_files(void)
 bool
 raft_capture_is_truncated(RaftFile file)
 {
-	return find(file) != NULL && raft_is_current_xid(find(file)->truncated);
+	return find_file(file) != NULL && raft_is_current_xid(find_file(file)->truncated);
 }
 
 bool
 raft_capture_is_replaced(RaftFile file)
 {
-	return find(file) != NULL && raft_is_current_xid(find(file)->replaced);
+	return find_file(file) != NULL && raft_is_current_xid(find_file(file)->replaced);
 }
 
 void
 raft_capture_defer_indexes(RaftFile file)
 {
-	if (find(file) != NULL)
-		find(file)->calls_functions = false;
+	if (find_file(file) != NULL)
+		find_file(file)->calls_functions = false;
 }
 
 void
 raft_capture_follow_file(Oid file_source, Oid table)
 {
 	Relation	relation = table_open(table, AccessShareLock);
-	RaftTableWrites *writes = find((RaftFile) {file_source, relation->rd_rel->relfilenode});
+	RaftTableWrites *writes = find_file((RaftFile) {file_source, relation->rd_rel->relfilenode});
 
 	if (writes != NULL)
 		writes->new_table = table;

@@ -15,7 +15,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-static const RaftCodec *make(Oid type, List **made);
+static const RaftCodec *make_codec(Oid type, List **made);
 
 /* Returns the kind of encoding for the values of a type, which must not be a domain. */
 static RaftCodecKind
@@ -49,7 +49,7 @@ kind_of(Form_pg_type form)
 static const RaftCodec *
 add_part(RaftCodec *codec, Oid type, List **made)
 {
-	const RaftCodec *part = make(type, made);
+	const RaftCodec *part = make_codec(type, made);
 
 	codec->has_oid_aliases |= part->has_oid_aliases;
 	return part;
@@ -96,7 +96,7 @@ add_parts(RaftCodec *codec, List **made)
  * nesting depth of the types.
  */
 static const RaftCodec *
-make(Oid type, List **made)
+make_codec(Oid type, List **made)
 {
 	HeapTuple	tuple;
 	Form_pg_type form;
@@ -133,7 +133,7 @@ raft_codec_make(Oid type)
 {
 	List	   *made = NIL;
 
-	return make(type, &made);
+	return make_codec(type, &made);
 }
 
 Oid

@@ -76,7 +76,7 @@ end_image(StringInfo image)
 
 /* Pads the value being built in "image" with zeroes, to the alignment of the codec's type. */
 static void
-align(StringInfo image, const RaftCodec *codec)
+align_image(StringInfo image, const RaftCodec *codec)
 {
 	Size		padding = att_align_nominal(image->len, codec->alignment) - image->len;
 
@@ -91,7 +91,7 @@ align(StringInfo image, const RaftCodec *codec)
 static void
 append_aligned(StringInfo image, const RaftCodec *codec, Datum value)
 {
-	align(image, codec);
+	align_image(image, codec);
 	if (codec->is_by_value)
 	{
 		enlargeStringInfo(image, codec->length);
@@ -188,7 +188,7 @@ raft_get_array(RaftReader *in, const RaftCodec *codec, uint32 head)
 		if (has_nulls)
 			ARR_NULLBITMAP(array)[i / 8] |= 1 << i % 8;
 	}
-	align(&image, codec->part);
+	align_image(&image, codec->part);
 	return end_image(&image);
 }
 
@@ -461,7 +461,7 @@ raft_get_multirange(RaftReader *in, const RaftCodec *codec, uint32 head)
 	begin_image(&image, flags_at + head);
 	((MultirangeType *) image.data)->multirangetypid = codec->type;
 	((MultirangeType *) image.data)->rangeCount = head;
-	align(&image, bound);
+	align_image(&image, bound);
 	first = previous = image.len;
 	for (uint32 i = 0; i < head; i++)
 	{
@@ -476,7 +476,7 @@ raft_get_multirange(RaftReader *in, const RaftCodec *codec, uint32 head)
 		previous = image.len;
 		image.data[flags_at + i] = (char) flags;
 		get_bounds(in, bound, flags, &image);
-		align(&image, bound);
+		align_image(&image, bound);
 	}
 	return end_image(&image);
 }

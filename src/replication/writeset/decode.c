@@ -29,7 +29,7 @@ raft_report_corrupted(const char *what)
 
 /* Consumes "size" bytes and returns a pointer to them.  Raises ERROR XX001 if fewer are left. */
 static const char *
-take(RaftDecoder *decoder, Size size)
+take_bytes(RaftDecoder *decoder, Size size)
 {
 	const char *bytes = decoder->next;
 
@@ -42,7 +42,7 @@ take(RaftDecoder *decoder, Size size)
 static uint8
 take_byte(RaftDecoder *decoder)
 {
-	return (uint8) *take(decoder, 1);
+	return (uint8) *take_bytes(decoder, 1);
 }
 
 static int
@@ -50,7 +50,7 @@ take_int16(RaftDecoder *decoder)
 {
 	uint16		value;
 
-	memcpy(&value, take(decoder, sizeof(value)), sizeof(value));
+	memcpy(&value, take_bytes(decoder, sizeof(value)), sizeof(value));
 	return pg_ntoh16(value);
 }
 
@@ -59,7 +59,7 @@ take_int32(RaftDecoder *decoder)
 {
 	uint32		value;
 
-	memcpy(&value, take(decoder, sizeof(value)), sizeof(value));
+	memcpy(&value, take_bytes(decoder, sizeof(value)), sizeof(value));
 	return (int32) pg_ntoh32(value);
 }
 
@@ -71,7 +71,7 @@ take_string(RaftDecoder *decoder)
 
 	if (end == NULL)
 		raft_report_corrupted("an unterminated name");
-	return take(decoder, end + 1 - decoder->next);
+	return take_bytes(decoder, end + 1 - decoder->next);
 }
 
 /* --- tables --- */

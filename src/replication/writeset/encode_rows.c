@@ -102,7 +102,7 @@ typedef struct Version
 	 */
 	ItemPointerData next;
 
-	Datum	   *values;			/* the tuple's columns, after deform() */
+	Datum	   *values;			/* the tuple's columns, after deform_version() */
 	bool	   *nulls;
 } Version;
 
@@ -299,7 +299,7 @@ begin_row(Source *source, ItemPointer written)
 
 /* Extracts the columns of a version's tuple into its arrays "values" and "nulls". */
 static void
-deform(Source *source, Version *version)
+deform_version(Source *source, Version *version)
 {
 	heap_deform_tuple(&version->tuple, RelationGetDescr(source->table), version->values,
 					  version->nulls);
@@ -506,13 +506,13 @@ send_old(Source *source)
 		if (source->is_partial &&
 			raft_is_current_xid(HeapTupleHeaderGetRawXmin(source->old.tuple.t_data)))
 			source->output->has_own_old = true;
-		deform(source, &source->old);
+		deform_version(source, &source->old);
 		if (!find_successor(source))
 		{
 			send_row(source, RAFT_ROW_DELETED, &source->old);
 			continue;
 		}
-		deform(source, &source->new);
+		deform_version(source, &source->new);
 		if (send_update(source))
 			raft_tids_remove(&source->unsent, &source->new.tuple.t_self);
 	}
@@ -531,7 +531,7 @@ send_new(Source *source)
 		read_version(source, &tid, &source->new);
 		if (source->new.state != VERSION_CREATED)
 			continue;
-		deform(source, &source->new);
+		deform_version(source, &source->new);
 		send_row(source, RAFT_ROW_INSERTED, &source->new);
 	}
 }
@@ -580,7 +580,7 @@ send_all(Source *source)
 		CHECK_FOR_INTERRUPTS();
 		source->new.tuple = *tuple;
 		source->new.state = VERSION_CREATED;
-		deform(source, &source->new);
+		deform_version(source, &source->new);
 		send_row(source, operation, &source->new);
 	}
 	table_endscan(scan);
@@ -603,7 +603,7 @@ read_event_version(Source *source, ItemPointerData tid, Version *version)
 	read_version(source, &tid, version);
 	raft_assert(version->tuple.t_data != NULL);
 	version->state = VERSION_CREATED;	/* it was live at the time of the event */
-	deform(source, version);
+	deform_version(source, version);
 	return true;
 }
 

@@ -80,16 +80,16 @@ static struct
 
 /* Clears "state".  Code that changes "state" must first pass this function to raft_forget_at_xact_end(). */
 static void
-forget(void)
+forget_events(void)
 {
 	memset(&state, 0, sizeof(state));
 }
 
 /* Allocates zeroed memory in TopTransactionContext, to which "state" can point. */
 static void *
-allocate(Size size)
+allocate_for_state(Size size)
 {
-	raft_forget_at_xact_end(forget);
+	raft_forget_at_xact_end(forget_events);
 	return MemoryContextAllocZero(TopTransactionContext, size);
 }
 
@@ -117,14 +117,14 @@ check_origin(void)
  * "writes" for the change of a row, or else "record".
  */
 static RaftRowEvent *
-append(RaftTableWrites *writes, RaftLogicalRecord *record)
+append_event(RaftTableWrites *writes, RaftLogicalRecord *record)
 {
 	if (state.n == state.allocated)
 	{
 		int64		allocated = state.allocated + Max(state.allocated / 4, 16);
 		Size		size = allocated * sizeof(RaftRowEvent);
 
-		state.events = state.events == NULL ? allocate(size) : repalloc_huge(state.events, size);
+		state.events = state.events == NULL ? allocate_for_state(size) : repalloc_huge(state.events, size);
 		state.allocated = allocated;
 	}
 	raft_padding_count_event(record != NULL);
@@ -172,7 +172,7 @@ append_truncate(const xl_heap_truncate *truncate, XLogRecPtr lsn)
 	}
 	if (state.last_lsn > lsn)
 		raft_divergence_mark(); /* an AFTER TRUNCATE trigger has already added events */
-	record = allocate(sizeof(RaftLogicalRecord));
+	record = allocate_for_state(sizeof(RaftLogicalRecord));
 	record->lsn = lsn;
 	record->flags = truncate->flags;
 	context = MemoryContextSwitchTo(TopTransactionContext);
@@ -181,7 +181,7 @@ append_truncate(const xl_heap_truncate *truncate, XLogRecPtr lsn)
 	state.truncates = lappend(state.truncates, record);
 	MemoryContextSwitchTo(context);
 	raft_capture_register_xid();
-	(void) append(NULL, record);
+	(void) append_event(NULL, record);
 }
 
 /*
@@ -322,7 +322,7 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 		writes->ahead_command = command;
 	if (writes->end_event <= state.n_sent)
 		writes->unsent_since = GetCurrentCommandId(false);
-	event = append(writes, NULL);
+	event = append_event(writes, NULL);
 	writes->end_event = state.n;
 	if (old != NULL)
 		event->old = *old;
@@ -333,13 +333,13 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 void
 raft_events_add_message(const text *prefix, const bytea *content)
 {
-	RaftLogicalRecord *record = allocate(sizeof(RaftLogicalRecord));
+	RaftLogicalRecord *record = allocate_for_state(sizeof(RaftLogicalRecord));
 
-	record->prefix = memcpy(allocate(VARSIZE_ANY_EXHDR(prefix) + 1), VARDATA_ANY(prefix),
+	record->prefix = memcpy(allocate_for_state(VARSIZE_ANY_EXHDR(prefix) + 1), VARDATA_ANY(prefix),
 							VARSIZE_ANY_EXHDR(prefix));
-	record->content = memcpy(allocate(VARSIZE_ANY(content)), content, VARSIZE_ANY(content));
+	record->content = memcpy(allocate_for_state(VARSIZE_ANY(content)), content, VARSIZE_ANY(content));
 	raft_capture_register_xid();
-	(void) append(NULL, record);
+	(void) append_event(NULL, record);
 }
 
 /* --- when events are sent --- */

@@ -148,7 +148,7 @@ raft_replicated_tables(void)
  * if the trigger's event has no such row version ("exists" is false).
  */
 static Node *
-version(int number, bool exists)
+version_expression(int number, bool exists)
 {
 	return exists ?
 		(Node *) makeVar(number, SelfItemPointerAttributeNumber, TIDOID, -1, InvalidOid, 0) :
@@ -162,14 +162,14 @@ version(int number, bool exists)
  * in a query.
  */
 static char *
-condition(Oid table, int16 type)
+trigger_condition(Oid table, int16 type)
 {
 	static const Oid types[] = {OIDOID, TIDOID, TIDOID};
 	List	   *arguments =
 		list_make3(makeConst(OIDOID, -1, InvalidOid, sizeof(Oid), ObjectIdGetDatum(table), false,
 							 true),
-				   version(PRS2_OLD_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_DELETE(type)),
-				   version(PRS2_NEW_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_INSERT(type)));
+				   version_expression(PRS2_OLD_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_DELETE(type)),
+				   version_expression(PRS2_NEW_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_INSERT(type)));
 
 	return nodeToString(makeFuncExpr(extension_function("note_write", types, lengthof(types)),
 									 BOOLOID, arguments, InvalidOid, InvalidOid,
@@ -205,7 +205,7 @@ create_trigger(Oid table, int16 type)
 	values[Anum_pg_trigger_tgisinternal - 1] = BoolGetDatum(true);
 	values[Anum_pg_trigger_tgattr - 1] = PointerGetDatum(buildint2vector(NULL, 0));
 	values[Anum_pg_trigger_tgargs - 1] = CStringGetTextDatum("");
-	values[Anum_pg_trigger_tgqual - 1] = CStringGetTextDatum(condition(table, type));
+	values[Anum_pg_trigger_tgqual - 1] = CStringGetTextDatum(trigger_condition(table, type));
 	nulls[Anum_pg_trigger_tgoldtable - 1] = nulls[Anum_pg_trigger_tgnewtable - 1] = true;
 	CatalogTupleInsert(catalog, heap_form_tuple(RelationGetDescr(catalog), values, nulls));
 	table_close(catalog, RowExclusiveLock);

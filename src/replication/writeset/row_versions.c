@@ -279,7 +279,7 @@ typedef struct Search
  * if it was made in command search->since or later.  Updates search->missing.
  */
 static void
-report(Search *search, HeapTuple row, bool is_written, bool is_deleted)
+report_version(Search *search, HeapTuple row, bool is_written, bool is_deleted)
 {
 	bool		is_new = is_written && HeapTupleHeaderGetCmin(row->t_data) >= search->since;
 	bool		is_old = is_deleted && HeapTupleHeaderGetCmax(row->t_data) >= search->since;
@@ -299,7 +299,7 @@ report(Search *search, HeapTuple row, bool is_written, bool is_deleted)
 		raft_capture_add(search->table, &row->t_self, false);
 }
 
-/* Calls report() for each tuple in one page that the transaction has created or deleted. */
+/* Calls report_version() for each tuple in one page that the transaction has created or deleted. */
 static void
 search_page(Search *search, BlockNumber block)
 {
@@ -310,7 +310,7 @@ search_page(Search *search, BlockNumber block)
 		bool		is_written = raft_is_current_xid(HeapTupleHeaderGetXmin(row->t_data));
 		bool		is_deleted = raft_is_deleted_by_us(row->t_data);
 
-		report(search, row, is_written, is_deleted);
+		report_version(search, row, is_written, is_deleted);
 	}
 	list_free_deep(rows);
 }

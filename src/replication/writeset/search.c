@@ -621,7 +621,7 @@ find_by_walk(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found
  * scan of the table for all such changes.
  */
 static void
-postpone(RaftSearch *search, const RaftWanted *wanted)
+postpone_change(RaftSearch *search, const RaftWanted *wanted)
 {
 	if (search->postponed == NULL)
 	{
@@ -658,7 +658,7 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 		MemoryContextSwitchTo(context);
 	}
 	if (!is_found)
-		postpone(search, wanted);
+		postpone_change(search, wanted);
 	return is_found;
 }
 

@@ -43,7 +43,7 @@ equal_strategy(Relation index)
 
 /* Returns the equality operator for an index column (numbered from 0), or InvalidOid. */
 static Oid
-equality(Relation index, int column)
+equality_operator(Relation index, int column)
 {
 	Oid			type = index->rd_opcintype[column];
 
@@ -65,7 +65,7 @@ count_keys(Relation index, const Bitmapset *key)
 		return 0;
 	while (n < index->rd_index->indnkeyatts &&
 		   bms_is_member(index->rd_index->indkey.values[n], key) &&
-		   OidIsValid(equality(index, n)) && !raft_index_cannot_compare(index, n))
+		   OidIsValid(equality_operator(index, n)) && !raft_index_cannot_compare(index, n))
 		n++;
 	return n;
 }
@@ -113,7 +113,7 @@ void
 raft_index_init_scan_key(Relation index, int column, ScanKey scan_key)
 {
 	ScanKeyEntryInitialize(scan_key, 0, column + 1, equal_strategy(index), InvalidOid,
-						   index->rd_indcollation[column], get_opcode(equality(index, column)),
+						   index->rd_indcollation[column], get_opcode(equality_operator(index, column)),
 						   (Datum) 0);
 }
 

@@ -366,7 +366,7 @@ raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo 
  * added fields, for example.
  */
 static StringInfoData
-normalize(const RaftCodec *codec, Datum value)
+normalize_value(const RaftCodec *codec, Datum value)
 {
 	StringInfoData bytes;
 
@@ -387,7 +387,7 @@ bits_of(const RaftCodec *codec, Datum value)
 
 /*
  * Compares two values by their bytes, after detoasting them; values with parts, such as arrays,
- * and OIDs of roles or databases are first encoded by normalize().  That needs no operator, so it
+ * and OIDs of roles or databases are first encoded by normalize_value().  That needs no operator, so it
  * works for json or point, and it distinguishes 1.0 from 1.00.
  */
 bool
@@ -399,8 +399,8 @@ raft_value_is_same(const RaftCodec *codec, Datum one, Datum other)
 	if (codec->kind == RAFT_KIND_PLAIN)
 		return codec->is_by_value ? bits_of(codec, one) == bits_of(codec, other) :
 			datum_image_eq(one, other, false, codec->length);
-	first = normalize(codec, one);
-	second = normalize(codec, other);
+	first = normalize_value(codec, one);
+	second = normalize_value(codec, other);
 	return first.len == second.len && memcmp(first.data, second.data, first.len) == 0;
 }
 
@@ -423,7 +423,7 @@ raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough)
 	}
 	if (is_rough)
 		return 1;
-	bytes = normalize(codec, value);
+	bytes = normalize_value(codec, value);
 	return hash_bytes((const unsigned char *) bytes.data, bytes.len);
 }
 

@@ -169,7 +169,8 @@ find_missing_data_for_backup(void)
 	RaftGroup  *main_group = raft_server_group();
 	RaftTime	deadline = raft_deadline_in(BACKUP_PATIENCE_MS);
 
-	if (main_group != NULL && main_group->state == RAFT_GROUP_RUNNING && !raft_database_is_missing_data(main_group->database))
+	if (main_group != NULL && main_group->state == RAFT_GROUP_RUNNING &&
+		!raft_database_is_missing_data(main_group->database))
 		raft_await_reconciler(raft_shared->differences.has_read_rows && find_missing_data() == NULL, deadline);
 	return find_missing_data();
 }

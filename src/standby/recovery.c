@@ -6,8 +6,8 @@
  * The planner calls these for every role and on every node (builtins/builtin_functions.c).  They
  * decide at each call whether to describe the node or the server, so no cached plan depends on that.
  *
- * The role that counts is the one of SET ROLE, GetOuterUserId().  Monitoring tools call these
- * functions through SECURITY DEFINER functions of a superuser, and must get the same answers there.
+ * The role that we check is the one of SET ROLE, GetOuterUserId().  Monitoring tools call these functions through
+ * SECURITY DEFINER functions of a superuser, and must get the same answers there.
  *
  *-------------------------------------------------------------------------
  */
@@ -48,7 +48,7 @@ may_back_up(void)
 		raft_function_aclcheck(F_PG_BACKUP_START, GetOuterUserId(), ACL_EXECUTE) == ACLCHECK_OK;
 }
 
-/* Returns true if raft_pg.replication_roles covers the role. */
+/* Returns true if the role is a replication role, that is, if raft_pg.replication_roles covers it. */
 static bool
 is_listed(void)
 {
@@ -146,7 +146,10 @@ typedef struct Progress
 	RaftIndex	committed;
 } Progress;
 
-/* Returns the progress of this node.  If it is stopped or still starting, its tables tell. */
+/*
+ * Returns how far this node has received, committed and applied the log.  If the node is stopped or still
+ * starting, we read that from its tables.
+ */
 static Progress
 get_progress(void)
 {
@@ -178,7 +181,7 @@ raft_current_position(void)
 	return raft_position_of(get_progress().committed);
 }
 
-/* Returns true if this server has a slot that belongs to a group, in any database. */
+/* Returns true if this server has a failover slot of a group, in any database. */
 static bool
 has_group_slot(void)
 {
@@ -196,8 +199,9 @@ has_group_slot(void)
 }
 
 /*
- * Warns that this server's LSN cannot be compared with a consumer's position.  It is below all
- * positions, so an administrator who waits for a subscriber to reach it would not wait at all.
+ * Warns that this server's LSN cannot be compared with the position of a failover slot's consumer, which is a log
+ * index in the form of an LSN.  The server's LSN is below all positions, so an administrator who waits for a
+ * subscriber to reach it would not wait at all.
  *
  * Backup and monitoring tools ask for the same LSN all the time, and rightly so.  Therefore a
  * session is warned only once, and the server's log gets nothing.
@@ -220,7 +224,7 @@ warn_of_positions(void)
  * Replaces pg_current_wal_lsn(), and its variants for the insert and flush locations.
  *
  * This is the commit index, which raft_node_publish() publishes before any session may commit.  The
- * applied index would not do: it lacks a session's entry until its whole commit group is visible.
+ * applied index would not do: it does not include a session's entry until its whole commit group is visible.
  */
 Datum
 raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)

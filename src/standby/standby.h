@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * standby.h
- *	  Positions: indexes of the group's log in the form of LSNs.
+ *	  Shows indexes of the group's log in the form of LSNs, which we call "positions".
  *
  *-------------------------------------------------------------------------
  */
@@ -12,7 +12,7 @@
 
 #include "access/xlogdefs.h"
 
-/* Each entry counts as so many bytes. */
+/* The number of bytes by which each log entry advances the position. */
 #define RAFT_ENTRY_BYTES	(64 * 1024)
 
 /*
@@ -39,7 +39,10 @@ raft_index_at(XLogRecPtr position)
 /* Returns the position of the last entry that this node knows to be committed. */
 extern XLogRecPtr raft_current_position(void);
 
-/* Returns true if the session's role sees positions in place of LSNs, in this database. */
+/*
+ * Returns true if the session's role sees positions of the group's log in place of this server's LSNs, in this
+ * database.
+ */
 extern bool raft_sees_positions(void);
 
 #endif							/* RAFT_STANDBY_H */

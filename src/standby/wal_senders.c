@@ -30,8 +30,8 @@ RAFT_SQL_FUNCTION(raft_sql_standby_name);
 
 /*
  * Sets those LSNs in the result of pg_stat_get_wal_senders() to NULL that the caller could not
- * subtract from pg_current_wal_lsn().  The sender of a group's slot has positions in its database's
- * log, and any other has this server's LSNs.
+ * subtract from pg_current_wal_lsn().  The WAL sender of a failover slot reports positions in its group's log, and
+ * any other reports this server's LSNs.
  */
 static void
 hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)

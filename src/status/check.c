@@ -48,8 +48,8 @@ compare_findings(const ListCell *first, const ListCell *second)
 }
 
 /*
- * Sorts findings, and replaces one that each of several databases has by a single one without a database.  That
- * of a server, whose database is NULL already, remains only once.
+ * Sorts the findings.  If each of several databases has the same finding, replaces these by a single one without a
+ * database.  A finding about a server, whose database is NULL already, also remains only once.
  */
 static List *
 merge_databases(List *findings, int n_databases)
@@ -78,8 +78,8 @@ merge_databases(List *findings, int n_databases)
 }
 
 /*
- * Returns true if a finding only says that a database is incomplete, while a server is copying it.  That a
- * database is not adopted yet is no consequence of a copy, but holds it up.
+ * Returns true if a finding only says that a database is incomplete, while a server is copying it.  The finding
+ * that a database is not adopted yet is different: that is no consequence of the copy, but delays it.
  */
 static bool
 follows_from_copy(const RaftCluster *cluster, const RaftFinding *finding)
@@ -104,7 +104,7 @@ check_missing_node(void)
 	const char *database = get_database_name(MyDatabaseId);
 	const char *reason = raft_node_state(MyDatabaseId)->reason;
 
-	/* Although '*' covers its name, it does not wait for any group. */
+	/* This database waits for no group, although raft_pg.databases = '*' covers its name. */
 	if (raft_replicates_server() && raft_database_label(MyDatabaseId).state == RAFT_DATABASE_LOCAL)
 		return raft_add_finding(NIL, "local database", NULL, raft_node_name, database,
 								"This database of its server is not replicated.");
@@ -127,8 +127,8 @@ check_group(void)
 	foreach_ptr(RaftClusterDatabase, database, raft_is_main_database() ? cluster->databases : list_make1(cluster->current))
 	{
 		/*
-		 * If this server has yet to get a database, we show its states, but neither reasons nor
-		 * facts.
+		 * If this server has yet to get one of the databases, we show that database's states, but neither reasons
+		 * nor facts.
 		 */
 		if (!OidIsValid(database->oid) || raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 			databases = lappend(databases, database);

@@ -184,7 +184,10 @@ check_report(RaftAnswer *report)
 		report->n_rows = 0;
 }
 
-/* The error is that of check_members_role().  A server that starts or stops has the same SQLSTATE. */
+/*
+ * Returns true if a server has refused us because it does not have the members' role yet.  We recognize the error
+ * of check_members_role() by its text, since a server that starts or stops gives the same SQLSTATE.
+ */
 bool
 raft_server_is_new(const RaftAnswer *answer)
 {
@@ -328,7 +331,7 @@ take_report(RaftCluster *cluster, int server, bool whole_server)
 /*
  * Adds the databases that the servers should have.  These are the ones that are ready on the main group's
  * leader, since a follower may not have heard of a CREATE DATABASE or DROP DATABASE yet.  Without a leader,
- * those of all servers count.
+ * we use those of all servers.
  */
 static void
 add_ready_databases(RaftCluster *cluster)
@@ -371,8 +374,8 @@ conclude_state(RaftClusterNode *node, RaftClusterState state, const char *reason
 }
 
 /*
- * Replaces a node's figures for its lag by those of its leader, because the node does not know of the entries
- * that it lacks.  But the leader cannot tell the age of entries that it has dropped from its log, so where its
+ * Replaces a node's figures for its lag by those of its leader, because the node does not know of the entries that
+ * it is missing.  But the leader cannot tell the age of entries that it has dropped from its log, so where its
  * value is null, the node's value stays.  Returns the state that the leader has heard of, or NULL.
  */
 static const char *
@@ -537,7 +540,7 @@ raft_cluster_worst(const RaftCluster *cluster, int server)
 	{
 		const RaftClusterNode *node = &database->nodes[server];
 
-		/* Of several copies, name one that is under way. */
+		/* If several databases are being copied, prefer one whose copy is under way. */
 		double		lag = node->state == STATE_COPYING ? node->column[REPORT_GROUP_ID] != NULL :
 			raft_report_seconds(node->column[REPORT_REPLAY_LAG]);
 

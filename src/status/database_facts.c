@@ -35,7 +35,10 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-/* The first character of a name that we leave for the next check (inspections.c) says what it names. */
+/*
+ * The names that raft_inspection_store() keeps for the next check begin with a character that says whether they
+ * name an extension or a library.
+ */
 #define EXTENSION_PREFIX	'e'
 #define LIBRARY_PREFIX		'l'
 
@@ -69,7 +72,7 @@ static const struct
 	const char *query;
 }			table_facts[] = {
 
-	/* An ordinary commit has such a row for a moment. */
+	/* An ordinary commit that spans groups also has a row in this table, but only for a moment. */
 	{
 		&raft_cross_group_table,
 		"SELECT 'change in doubt', request_id::text,"
@@ -142,7 +145,9 @@ raft_table_has_facts(const RaftTable *table)
 	return false;
 }
 
-/* On the leader, adds a fact for each unlogged table that has rows.  Returns true if there is any unlogged table. */
+/*
+ * On the leader, adds a fact for each unlogged table that has rows.  Returns true if there is any unlogged table.
+ */
 static bool
 add_unlogged_tables(RaftAnswer *facts, const char *database, bool leads)
 {
@@ -164,8 +169,8 @@ add_unlogged_tables(RaftAnswer *facts, const char *database, bool leads)
 }
 
 /*
- * Adds a fact for each extension, and one for each library that a function needs and this server lacks.  Returns
- * the names of all extensions and libraries, each after its prefix.
+ * Adds a fact for each extension, and one for each library that a function needs and this server does not have.
+ * Returns the names of all extensions and libraries, each after its prefix.
  */
 static List *
 add_extensions(RaftAnswer *facts, const char *database)
@@ -289,8 +294,8 @@ raft_add_database_facts(RaftAnswer *facts, const char *unused)
 	}
 
 	/*
-	 * COMMIT PREPARED is not counted as a change, but it empties raft.in_doubt.  So read the
-	 * catalogs later.
+	 * Read the catalogs after raft.in_doubt.  COMMIT PREPARED does not invalidate our result (see inspections.c),
+	 * so we must see either the prepared transaction's row or its effects.
 	 */
 	InvalidateCatalogSnapshot();
 	add_locale(facts, row);
@@ -299,7 +304,10 @@ raft_add_database_facts(RaftAnswer *facts, const char *unused)
 	if (uses_collations())
 		queries = lappend(queries, COLLATION_FACTS);
 
-	/* A session's own transaction may have changed the database, and may yet roll back. */
+	/*
+	 * Remember the result only in an inspector worker.  A session's own transaction may have changed the database,
+	 * and may yet roll back.
+	 */
 	if (group != NULL && raft_is_worker() && queries == NIL && !has_unlogged)
 		raft_inspection_store(group, begun, names);
 

@@ -48,9 +48,9 @@ static const char compare_facts_query[] =
 #define DATABASE_TIMEOUT_MS	(4 * raft_connect_timeout_ms)
 
 /*
- * The query for the facts about template1, which lacks our functions.  It describes each object that a
- * user has created, without OIDs.  An extension stands for its members, and an object for its internal
- * parts.  Schemas and default privileges need not have a row in pg_depend.
+ * The query for the facts about template1, which does not have our functions.  It describes each object that a
+ * user has created, without OIDs.  An extension stands for its members, and an object for its internal parts.
+ * Schemas and default privileges need not have a row in pg_depend.
  */
 #define TEMPLATE_FACTS \
 	"SELECT NULL, 'template', concat_ws(' ', type, identity), concat(" \
@@ -85,8 +85,8 @@ raft_add_facts(RaftAnswer *facts, const char *database, const char *query)
 }
 
 /*
- * Returns true if a database has a node whose facts we can read.  Its catalogs are locked or incomplete during
- * a snapshot, and the state of the node is a finding anyway if it does not run.
+ * Returns true if a database has a node whose facts we can read.  Its catalogs are locked or incomplete while it
+ * installs a Raft snapshot, and the state of the node is a finding anyway if it does not run.
  */
 static bool
 has_facts(Oid database)
@@ -136,9 +136,9 @@ add_locale(RaftAnswer *locales, const char *name)
 }
 
 /*
- * The C library has no function that lists its locales, so we call the program "locale", as
- * pg_import_system_collations() does.  That can be missing, and does not look into LOCPATH.  If it
- * cannot be started, raft_check() must still answer.
+ * Lists this server's locales, and says whether each can be loaded.  The C library has no function that lists its
+ * locales, so we call the program "locale", as pg_import_system_collations() does.  That program can be missing,
+ * and does not look into LOCPATH.  If it cannot be started, raft_check() must still answer.
  */
 RaftAnswer *
 raft_list_locales(const List *names)
@@ -290,8 +290,8 @@ ask_for_facts(AllFacts *all, const bool *is_asked, const char *database, const c
 }
 
 /*
- * Returns true if a server's copy of the current database can be asked for facts.  One that is being filled
- * would lack roles and settings of the group, which is no finding.
+ * Returns true if a server's copy of the current database can be asked for facts.  A copy that is still being
+ * filled would be missing roles and settings of the group, which we must not report.
  */
 static bool
 can_be_asked(const RaftCluster *cluster, int server)
@@ -313,8 +313,7 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	create_relation(&all);
 
 	/*
-	 * An inspector asks its own server too, because the settings that a worker forces hide the
-	 * server's.
+	 * An inspector worker asks its own server too, because the settings that a worker forces hide the server's.
 	 */
 	for (int i = 0; i < cluster->n_servers; i++)
 		is_asked[i] = (i != cluster->self || raft_is_worker()) && can_be_asked(cluster, i);
@@ -328,7 +327,10 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 			store_fact(&all, cluster->self, raft_answer_row(own, row));
 	}
 
-	/* That takes a login like the one to a new database, so we make it on this server too. */
+	/*
+	 * Ask for the facts about template1.  That takes a login like the one to a new database, which we want to
+	 * test, so we connect even to this server.
+	 */
 	memcpy(is_asked, all.has_open_template, sizeof(is_asked));
 	if (raft_is_main_database())
 		ask_for_facts(&all, is_asked, "template1", TEMPLATE_FACTS, "refused login");

@@ -41,7 +41,10 @@ extern List *raft_add_finding(List *findings, const char *problem, const char *d
 /* Returns the findings that follow from the members' reports about these RaftClusterDatabases. */
 extern List *raft_check_nodes(const RaftCluster *cluster, const List *databases);
 
-/* Appends the finding that the state of a database on a server amounts to.  The state must be one that is. */
+/*
+ * Appends the finding that corresponds to the state of a database on a server.  The state must be one that
+ * indicates a problem.
+ */
 extern List *raft_add_state_finding(List *findings, const RaftCluster *cluster,
 									const RaftClusterDatabase *database, int server);
 
@@ -81,7 +84,7 @@ extern void raft_add_database_facts(RaftAnswer *facts, const char *unused);
 
 /*
  * Appends the facts about another database, whose node must be running, and returns true.  Returns false, and
- * appends nothing, if that needs an inspector.
+ * appends nothing, if that needs an inspector worker.
  */
 extern bool raft_add_remembered_facts(RaftAnswer *facts, Oid database);
 
@@ -91,7 +94,7 @@ extern bool raft_table_has_facts(const RaftTable *table);
 /* --- inspections.c --- */
 
 /*
- * An inspector calls raft_inspection_begin() before it reads anything.  If it has found nothing but these
+ * An inspector worker calls raft_inspection_begin() before it reads anything.  If it has found nothing but these
  * names, a List of strings, it passes them to raft_inspection_store(), along with the result of that call.
  */
 extern uint64 raft_inspection_begin(RaftGroup *group);

@@ -55,8 +55,9 @@ const RaftGroupPart raft_inspection_part = {
 };
 
 /*
- * We count a change only once it is visible.  An inspector reads the count first, so what it has missed is
- * always counted after that.
+ * Transaction callback that counts the commits which may change a database's facts.  We count a change only once
+ * it is visible.  An inspector worker reads the count first, so any change that it has missed is counted
+ * afterwards.
  */
 void
 raft_inspection_xact_event(XactEvent event)

@@ -82,7 +82,10 @@ check_other_groups(const RaftCluster *cluster)
 	return replaced != NIL ? replaced : cluster->main->leader < 0 ? others : NIL;
 }
 
-/* A node that has failed may be a restored backup, whose members have been stopped on purpose. */
+/*
+ * Returns the findings which say that this node may no longer belong to the group that takes the writes.  A node
+ * that has failed may be a restored backup, whose other members have been stopped on purpose.
+ */
 List *
 raft_check_own_membership(const RaftCluster *cluster)
 {
@@ -148,7 +151,7 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 	answers = ask_node_status(self->node, missing);
 	for (int i = 0; i < list_length(missing); i++)
 	{
-		/* It may have joined while we were asking. */
+		/* Skip a server that has joined while we were asking. */
 		if (group == NULL || raft_member_by_name(group, answers[i].name) == NULL)
 			findings = add_non_member(findings, self, &answers[i]);
 	}

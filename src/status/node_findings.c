@@ -95,7 +95,10 @@ check_leader(List *findings, const RaftCluster *cluster, const RaftClusterDataba
 							database->name, NULL, NULL, "No member that answers leads a majority.");
 }
 
-/* Adds a finding for each stream that a node lacks.  That nobody has one to a member that is down goes without saying. */
+/*
+ * Adds a finding for each stream that a node is missing.  We do not report the missing streams to a member that is
+ * down.
+ */
 static List *
 check_links(List *findings, const RaftCluster *cluster, const RaftClusterDatabase *database, int server)
 {
@@ -162,8 +165,8 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 		return findings;
 
 	/*
-	 * What makes the main node fail, such as a copied data directory, is put right for all
-	 * databases at once.
+	 * If the main database's node has failed, for example in a copied data directory, one remedy fixes all
+	 * databases, so we report only that one.
 	 */
 	if (database != cluster->current && database != cluster->main && node->state == STATE_FAILED &&
 		cluster->main->nodes[server].state == STATE_FAILED)

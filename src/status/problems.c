@@ -5,8 +5,8 @@
  *
  * An administrator must be able to follow a remedy blindly.  So a remedy must be harmless in every situation
  * that can give its finding, including the steps of the manual's procedures.  If two causes need different
- * remedies, they are two problems.  Each one is planted and remedied by a test, which test/lint/plants checks.
- * It is also listed in doc/reference/functions.md, which test/lint/docs checks.
+ * remedies, they are two problems.  For each problem, a test causes it and follows the remedy, which
+ * test/lint/plants checks.  It is also listed in doc/reference/functions.md, which test/lint/docs checks.
  *
  *-------------------------------------------------------------------------
  */

@@ -5,7 +5,7 @@
  *
  * Shared memory has nearly all of that, so one session can report on any number of databases at almost no
  * cost.  Only a node that is held up, or is building indexes, needs a look into its database's catalogs.  We
- * leave that to an inspector (membership/ask_databases.c).
+ * leave that to an inspector worker (membership/ask_databases.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -57,7 +57,10 @@ query_value(const char *query)
 	return raft_answer_value(&answer, 0, 0);
 }
 
-/* The client may have a third encoding, and one failed conversion would hide all rows. */
+/*
+ * Returns a message of another database in a form that we can send to our client.  We must avoid a conversion that
+ * could fail: the client may have a third encoding, and one error would hide all rows.
+ */
 const char *
 raft_text_of_database(const char *message, Oid database)
 {
@@ -202,7 +205,10 @@ set_state(const char **row, const RaftNodeState *node, Oid database, RaftDatabas
 	}
 	else if (strcmp(node->state, raft_cluster_states[STATE_NOT_STARTED]) == 0 && node->reason != NULL)
 	{
-		/* Unless its starter has met an obstacle, a further database only waits for its turn. */
+		/*
+		 * A database other than the main one is only waiting for its turn, unless its starter worker has reported
+		 * an obstacle.
+		 */
 		bool		is_queued = label.id != 0 && raft_starter_reason(database) == NULL;
 
 		row[REPORT_STATE] = raft_cluster_states[is_queued ? STATE_COPYING : STATE_WAITING];
@@ -220,7 +226,10 @@ set_peer_progress(const char **row, const RaftNodeState *node, const RaftPeerSta
 		return;
 	(void) set_lag(row, REPORT_REPLAY_ENTRIES, node, peer->applied, node->status.commit);
 
-	/* If its postmaster hangs, nobody can ask it, but its node worker still tells us. */
+	/*
+	 * If the peer's postmaster hangs, nobody can query that server, but its node worker still reports its health
+	 * to us.
+	 */
 	if (peer->health == RAFT_UNAVAILABLE && raft_now() < peer->contact + raft_election_timeout())
 		row[REPORT_STATE] = raft_health_name(peer->health);
 }

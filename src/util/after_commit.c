@@ -5,8 +5,8 @@
  *
  * An error or proc_exit() at that time leads to AbortTransaction().  After a commit record that is
  * a PANIC, and after a prepare record it marks a prepared transaction as aborted.  PostgreSQL holds
- * interrupts meanwhile, but ConditionVariableSleep(), ProcSleep() and most other waits still exit
- * when the postmaster dies.  So we wait as SyncRepWaitForLSN() does.
+ * interrupts during that time, but ConditionVariableSleep(), ProcSleep() and most other waits still exit when the
+ * postmaster dies.  So we wait as SyncRepWaitForLSN() does.
  *
  * All our other waits call raft_wait_event(), which asserts that they are not made at that time.
  *

@@ -34,7 +34,7 @@ extern void raft_after_commit_shmem_startup(void);
  * loop, and then ConditionVariableCancelSleep().
  *
  * Returns false if the caller must stop waiting, because of a request to cancel or to terminate,
- * which stays pending.  The postmaster's death counts as the latter, and the client then gets no
+ * which stays pending.  We treat the postmaster's death as a request to terminate, and the client then gets no
  * answer.
  */
 extern bool raft_sleep_after_commit(ConditionVariable *cv, long timeout_ms, RaftCommitWait what);

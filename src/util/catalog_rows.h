@@ -68,8 +68,9 @@ extern Datum raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column);
 extern void raft_catalog_update(Oid catalog, HeapTuple row);
 
 /*
- * Does the same for a row from SearchSysCacheLockedCopy1(), releases its tuple lock, and makes the change
- * visible.  In pg_class and pg_database, heap_update() requires that lock, which keeps out in-place updates.
+ * Like raft_catalog_update(), but for a row from SearchSysCacheLockedCopy1().  Also releases its tuple lock, and
+ * makes the change visible.  In pg_class and pg_database, heap_update() requires that lock, which keeps out
+ * in-place updates.
  */
 extern void raft_catalog_update_locked(Oid catalog, HeapTuple row);
 
@@ -107,7 +108,10 @@ extern List *raft_catalog_role_dependents(Oid role);
  */
 extern Oid	raft_find_database(const char *name);
 
-/* Likewise, returns a list with a copy of this database's row (HeapTuple), or NIL if there is none. */
+/*
+ * Returns a list with a copy of this database's row of pg_database (HeapTuple), or NIL if there is none.  Like
+ * raft_find_database(), this also works before the shared relcache entries are built.
+ */
 extern List *raft_database_rows(Oid database);
 
 #endif							/* RAFT_CATALOG_ROWS_H */

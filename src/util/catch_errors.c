@@ -15,7 +15,7 @@
 #include "utils/inval.h"
 #include "utils/resowner.h"
 
-/* When the last statement began that has called raft_allow_subtransactions(). */
+/* The start time of the last statement that has called raft_allow_subtransactions(). */
 static TimestampTz allowed_statement = 0;
 
 void
@@ -73,11 +73,13 @@ raft_call_catching_if_allowed(void (*function) (void *arg), void *arg)
 }
 
 /*
- * PostgreSQL ends a wait for a lock only by an error.  We may catch that of lock_timeout without a
- * rollback, because LockAcquire() then holds nothing but its place in the queue, which
- * LockErrorCleanup() gives up.  A lock that was granted at the last moment is released again, since
- * LockAcquire() may not have logged it for standbys.  If the timer has fired just before the grant,
- * its error is still pending when LockAcquire() returns, and must not hit our caller.
+ * Acquires a lock with a timeout, and returns false if that expires.
+ *
+ * PostgreSQL ends a wait for a lock only by an error.  We may catch that of lock_timeout without a rollback,
+ * because LockAcquire() then holds nothing but its place in the queue, which LockErrorCleanup() gives up.  A lock
+ * that was granted at the last moment is released again, since LockAcquire() may not have logged it for standbys.
+ * If the timer has fired just before the grant, its error is still pending when LockAcquire() returns, and must
+ * not hit our caller.
  */
 bool
 raft_lock_within(const LOCKTAG *tag, LOCKMODE mode, int timeout_ms)

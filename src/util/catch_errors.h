@@ -32,7 +32,10 @@ extern bool raft_may_begin_subtransaction(void);
  */
 extern ErrorData *raft_call_in_subtransaction(void (*function) (void *arg), void *arg);
 
-/* The same, but where no subtransaction is allowed, calls the function and lets its errors pass. */
+/*
+ * Like raft_call_in_subtransaction(), but where no subtransaction is allowed, just calls the function and lets its
+ * errors propagate.
+ */
 extern ErrorData *raft_call_catching_if_allowed(void (*function) (void *arg), void *arg);
 
 /*

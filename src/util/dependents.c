@@ -25,7 +25,7 @@
 
 /*
  * A set of objects that keeps the order in which they were found.  It also serves as a work queue:
- * a loop over the list by position reaches the objects that are added meanwhile.
+ * a loop over the list by position reaches the objects that are added during the loop.
  */
 typedef struct Found
 {

@@ -38,8 +38,9 @@
 #define CHECKPOINT_BYTES		(1024 * 1024)
 
 /*
- * Segments that RemoveOldXlogFiles() has recycled count as room.  Otherwise a server whose WAL has once
- * grown into the reserve would never take writes again, since only writing uses these segments up.
+ * Returns true if the disk has less room than this reserve.  We count the WAL segments that RemoveOldXlogFiles()
+ * has recycled as room.  Otherwise a server whose WAL has once grown into the reserve would never take writes
+ * again, since only writing uses these segments up.
  */
 bool
 raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
@@ -110,7 +111,10 @@ raft_disk_require(RaftDiskReserve reserve)
 	found_until = raft_deadline_in(RAFT_RESERVE_INTERVAL_MS);
 }
 
-/* By itself, PostgreSQL lets the WAL grow to max_wal_size, whether the disk has room for that or not. */
+/*
+ * Asks for a checkpoint if the disk is low and the WAL has entered a new segment.  By itself, PostgreSQL lets the
+ * WAL grow to max_wal_size, whether the disk has room for that or not.
+ */
 void
 raft_disk_recycle_wal(XLogRecPtr position)
 {

@@ -10,12 +10,15 @@
 
 #include "access/xlogdefs.h"
 
-/* How many WAL segments must still fit.  As the disk fills up, these limits are reached in this order. */
+/*
+ * The reserves of disk space, as numbers of WAL segments that must still fit.  As the disk fills up, these limits
+ * are reached in this order.
+ */
 typedef enum RaftDiskReserve
 {
 	RAFT_RESERVE_CHECKPOINT = 6,	/* below this, we ask for checkpoints */
-	RAFT_RESERVE_GROWTH = 4,	/* sessions add no data, and the server should not lead */
-	RAFT_RESERVE_LAST = 2		/* no rows are written, not even by the applier or by DELETE */
+	RAFT_RESERVE_GROWTH = 4,	/* below this, sessions add no data, and the server should not lead */
+	RAFT_RESERVE_LAST = 2		/* below this, no rows are written, not even by the applier or by DELETE */
 } RaftDiskReserve;
 
 /* For how long the result of a look at the disk is trusted. */
@@ -30,7 +33,7 @@ extern bool raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position);
 /* Raises ERROR 53100 if the disk has less room than this reserve.  Cheap enough to call for each row. */
 extern void raft_disk_require(RaftDiskReserve reserve);
 
-/* Gives the error that is being reported the SQLSTATE and the texts of that error. */
+/* For use in ereport(): supplies the SQLSTATE and the texts of the error that raft_disk_require() raises. */
 extern int	raft_errdisk_is_low(void);
 
 /* Asks for a checkpoint if the WAL has entered a new segment since the last call, and the disk is low. */

@@ -26,7 +26,7 @@ typedef enum RaftWriteMode
 {
 	/* the default: a session's writes go through the log */
 	RAFT_WRITES_REPLICATED,
-	/* raft_pg.local_writes is on: what is written meanwhile stays on this node */
+	/* raft_pg.local_writes is on: what is written while it is stays on this node */
 	RAFT_WRITES_LOCAL,
 
 	/*

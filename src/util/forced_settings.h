@@ -21,7 +21,7 @@ typedef struct RaftSetting
 } RaftSetting;
 
 /*
- * Settings that lift timeouts and limits, and turn off whatever could keep a process from working.
+ * Settings that lift timeouts and limits, and turn off whatever could stop a process from working.
  */
 extern const RaftSetting raft_unrestricted_settings[];
 

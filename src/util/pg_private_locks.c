@@ -120,8 +120,8 @@ raft_visit_own_locks(RaftLockVisitor visit, RaftSeenLocks *seen, bool remember)
 }
 
 /*
- * Acquires each mode once more, to get its LOCALLOCK.  LockAcquireExtended() records a session lock
- * there without a resource owner.
+ * Finds out whether the session, the transaction or both hold a lock.  We acquire each mode once more, to get its
+ * LOCALLOCK.  LockAcquireExtended() records a session lock there without a resource owner.
  */
 void
 raft_lock_owners(const LOCKTAG *tag, bool *of_session, bool *of_transaction)

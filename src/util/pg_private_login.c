@@ -93,7 +93,10 @@ raft_watch_startup_packets(void)
 	TopMemoryContext->methods = PostmasterContext->methods = &startup_methods;
 }
 
-/* The messages are those of processCancelRequest(), or SendCancelRequest() since version 18. */
+/*
+ * Returns the contents of a cancel request for which PostgreSQL has found no process, if "edata" is its message
+ * about that.  The messages are those of processCancelRequest(), or SendCancelRequest() since version 18.
+ */
 const char *
 raft_unmatched_cancel_request(const ErrorData *edata, int *size)
 {

@@ -17,8 +17,8 @@
 #include "utils/timestamp.h"
 
 /*
- * Relies on ReplicationSlotRelease(), which drops an ephemeral slot.  Before PostgreSQL 17 we could
- * otherwise only release the slot first, and another process might take it.
+ * Drops the acquired replication slot.  Relies on ReplicationSlotRelease(), which drops an ephemeral slot.  Before
+ * PostgreSQL 17 we could otherwise only release the slot first, and another process might take it.
  */
 void
 raft_replication_slot_drop(void)
@@ -29,7 +29,10 @@ raft_replication_slot_drop(void)
 	ReplicationSlotRelease();
 }
 
-/* Sets the fields that InvalidatePossiblyObsoleteSlot() sets for max_slot_wal_keep_size. */
+/*
+ * Invalidates the acquired replication slot, by setting the fields that InvalidatePossiblyObsoleteSlot() sets for
+ * max_slot_wal_keep_size.
+ */
 void
 raft_replication_slot_invalidate(void)
 {
@@ -49,7 +52,10 @@ raft_replication_slot_invalidate(void)
 	ReplicationSlotsComputeRequiredLSN();
 }
 
-/* Relies on CanInvalidateIdleSlot(), which spares a slot whose inactive_since is 0, as while it is acquired. */
+/*
+ * Starts or stops the clock of idle_replication_slot_timeout for a slot.  Relies on CanInvalidateIdleSlot(), which
+ * spares a slot whose inactive_since is 0, as while it is acquired.
+ */
 void
 raft_replication_slot_count_idle(ReplicationSlot *slot, bool counts)
 {
@@ -76,7 +82,8 @@ put_unless_intercepted(char type, const char *data, size_t length)
 }
 
 /*
- * Relies on exec_simple_query(), which calls NullCommand() after finish_xact_command(), and while
+ * Has "callback" called for each further message to the client.  To let the callback execute a replication
+ * command, we rely on exec_simple_query(), which calls NullCommand() after finish_xact_command(), and while
  * debug_query_string is still set.
  */
 void

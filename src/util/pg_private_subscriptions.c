@@ -16,7 +16,10 @@
 #include "storage/lwlock.h"
 #include "storage/proc.h"
 
-/* Relies on logicalrep_worker_launch(), and on process_syncing_tables_for_sync() for the state. */
+/*
+ * Describes this process, a subscription's worker.  Relies on the fields that logicalrep_worker_launch() sets, and
+ * on process_syncing_tables_for_sync() for the state.
+ */
 RaftSubscriptionWorker
 raft_subscription_worker(void)
 {
@@ -28,8 +31,9 @@ raft_subscription_worker(void)
 }
 
 /*
- * Relies on apply_handle_begin(), which starts no transaction itself, and on begin_replication_step(),
- * which reads the subscription again only if it has started one.
+ * Lets this worker accept the next BEGIN message without a COMMIT message before it.  Relies on
+ * apply_handle_begin(), which starts no transaction itself, and on begin_replication_step(), which reads the
+ * subscription again only if it has started one.
  */
 bool
 raft_subscription_omit_commit(void)
@@ -40,7 +44,10 @@ raft_subscription_omit_commit(void)
 	return true;
 }
 
-/* Relies on logicalrep_worker_attach(), which precedes a worker's InitPostgres(). */
+/*
+ * Sends SIGTERM to the workers of a subscription.  Relies on logicalrep_worker_attach(), which precedes a worker's
+ * InitPostgres().
+ */
 void
 raft_terminate_subscription_workers(Oid subscription)
 {
@@ -51,8 +58,8 @@ raft_terminate_subscription_workers(Oid subscription)
 }
 
 /*
- * Relies on the macros walrcv_*(), which read WalReceiverFunctions at each call, and on _PG_init() of
- * libpqwalreceiver, which sets it.
+ * Makes this process use a private copy of WalReceiverFunctions, and returns it.  Relies on the macros walrcv_*(),
+ * which read WalReceiverFunctions at each call, and on _PG_init() of libpqwalreceiver, which sets it.
  */
 WalReceiverFunctionsType *
 raft_own_walreceiver_functions(WalReceiverFunctionsType *standard)

@@ -119,7 +119,10 @@ raft_setting_lists_role(const char *list, Oid role, bool matches_star)
 	return false;
 }
 
-/* PrepareTransaction() takes the owner from GetUserId(), and needs a transaction block. */
+/*
+ * Prepares the current transaction with this role as its owner.  PrepareTransaction() takes the owner from
+ * GetUserId(), and needs a transaction block.
+ */
 void
 raft_prepare_as_user(Oid user, const char *gid)
 {

@@ -34,8 +34,8 @@ typedef struct RaftSelf
 /*
  * raft_become_user() makes "user" the current user, so that this process has only that role's
  * privileges.  raft_become_self() switches back, and rolls back changes of settings.  After an
- * error, the abort of the (sub)transaction does that.  "confinement" says whether functions may
- * write meanwhile, and *self keeps the state to restore.
+ * error, the abort of the (sub)transaction does that.  "confinement" says whether functions may write as that
+ * role, and *self keeps the state to restore.
  */
 extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
 extern void raft_become_self(const RaftSelf *self);

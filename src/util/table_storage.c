@@ -81,8 +81,8 @@ raft_storage_is_empty_unlogged(Relation table)
 }
 
 /*
- * Builds an index anew, in a new file, from the table's new file.  We use no parallel workers,
- * whose locks would keep readers out of the index.
+ * Builds an index again, in a new file, from the table's new file.  We use no parallel workers, whose locks would
+ * keep readers out of the index.
  */
 static void
 rebuild_index(Relation table, Oid oid)
@@ -190,7 +190,10 @@ raft_storage_any_discarded(void)
 	return raft_catalog_scan(RelationRelationId, InvalidOid, &key, 1, NULL) != NIL;
 }
 
-/* A standby gives the same SQLSTATE to a query whose table the primary has dropped. */
+/*
+ * Raises ERROR 40001 if this node has discarded the table's rows.  A standby gives the same SQLSTATE to a query
+ * whose table the primary has dropped.
+ */
 void
 raft_storage_check_complete(Relation table)
 {

@@ -51,7 +51,7 @@ extern void raft_storage_new_file(Relation relation);
 extern void raft_storage_renew(Relation table);
 
 /*
- * The value of pg_class.relrewrite for a table that lacks its rows on this node, because the group has
+ * The value of pg_class.relrewrite for a table that does not have its rows on this node, because the group has
  * since dropped or truncated it (snapshot/discarded_tables.c).  No relation has this OID.  We use that column
  * because VACUUM leaves it alone, and each session has it in its relcache.
  */

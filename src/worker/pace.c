@@ -39,9 +39,8 @@
 #define MAX_HOLD_US		50000
 
 /*
- * If a batch of proposals is committed within NEAR_US after our own flush, the followers count as
- * fast ("near") for the next NEAR_BATCHES batches.  Each of those batches then waits until its
- * predecessor is committed.
+ * If a batch of proposals is committed within NEAR_US after our own flush, we treat the followers as fast ("near")
+ * for the next NEAR_BATCHES batches.  Each of those batches then waits until its predecessor is committed.
  */
 #define NEAR_US			250
 #define NEAR_BATCHES	16

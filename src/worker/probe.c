@@ -36,8 +36,8 @@
 #include "utils/varlena.h"
 
 /*
- * A disk with less free space than this counts as full, because RelationAddBlocks() extends a table
- * by up to 64 blocks at once.
+ * We consider a disk full if it has less free space than this, because RelationAddBlocks() extends a table by up
+ * to 64 blocks at once.
  */
 #define MIN_FREE_BYTES		(64 * BLCKSZ)
 

@@ -21,7 +21,7 @@ typedef struct RaftApplyCall RaftApplyCall;
 /*
  * Returns true if a command that fails with this SQLSTATE fails in the same way on every node, so
  * that the error can be recorded as the command's result.  Returns false for a transient error,
- * such as a deadlock or lack of memory: on another node, or later, the command may succeed.
+ * such as a deadlock or running out of memory: on another node, or later, the command may succeed.
  */
 extern bool raft_error_is_deterministic(int sqlstate);
 

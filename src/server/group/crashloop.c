@@ -9,10 +9,10 @@
  * writes a note to a file, and removes the note when the worker has exited without a crash or has
  * run for a while.  Notes that the launcher finds at its own start stand for crashes.
  *
- * But most crashes are not the group's fault, as when the kernel kills a client's backend for lack
- * of memory.  The postmaster then sends SIGQUIT to all other processes.  So each process of a group
- * creates a flag file, which it removes when it exits or gets that signal.  Only a process that
- * has crashed leaves its flag file behind, and a note without a flag file is dropped.
+ * But most crashes are not the group's fault, as when the kernel kills a client's backend when memory runs out.
+ * The postmaster then sends SIGQUIT to all other processes.  So each process of a group creates a flag file, which
+ * it removes when it exits or gets that signal.  Only a process that has crashed leaves its flag file behind, and
+ * a note without a flag file is dropped.
  *
  * The files are in a directory that base backups skip.  If they are lost, only the number of
  * crashes is forgotten.

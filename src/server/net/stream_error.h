@@ -36,7 +36,7 @@ extern void raft_stream_error_of_connection(const PGconn *conn, RaftStreamError 
 
 /*
  * Returns true if the SQLSTATE is of a kind that usually passes without an administrator's help:
- * lack of resources, a server that starts or stops, or a lock timeout.
+ * insufficient resources, a server that starts or stops, or a lock timeout.
  */
 extern bool raft_stream_error_is_transient(const RaftStreamError *error);
 

@@ -244,7 +244,7 @@ raft_defined_store(RaftIndex index)
 	raft_table_replace_row(&raft_defined_table, &value);
 }
 
-/* --- raft.installed: the last snapshot that was installed here --- */
+/* --- raft.installed: the last Raft snapshot that was installed here --- */
 
 /*
  * The row of raft.installed is written in the transaction that installs a Raft snapshot.  If the

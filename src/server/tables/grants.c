@@ -6,9 +6,8 @@
  * COPY and TRUNCATE call raft.note_write(), and the members call raft.stream() and other functions
  * as an ordinary role.  These functions check their callers themselves, and PUBLIC may execute
  * them.  But scripts that harden a database revoke everything from PUBLIC in every schema.  That
- * would stop COPY and TRUNCATE, or keep the members from electing the leader on which the
- * privileges could be granted again.  So such a REVOKE succeeds, but leaves these privileges in
- * place.
+ * would stop COPY and TRUNCATE, or prevent the members from electing the leader on which the privileges could be
+ * granted again.  So such a REVOKE succeeds, but leaves these privileges in place.
  *
  * The log and some other tables of ours hold users' data, and pg_read_all_data may read every
  * table.  But that role is subject to row-level security, so it must not find the data there.

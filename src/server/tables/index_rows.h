@@ -33,7 +33,7 @@ extern bool raft_index_row_read(Oid index, RaftIndexRow *row);
 
 /*
  * These insert or update, and delete, an index's row in raft.indexes.  The caller must hold a lock
- * on the indexed table that keeps other processes from changing the same row concurrently.
+ * on the indexed table that prevents other processes from changing the same row concurrently.
  */
 extern void raft_index_row_store(const RaftIndexRow *row);
 extern void raft_index_row_delete(Oid index);

@@ -99,8 +99,8 @@ store_row(void *arg)
 }
 
 /*
- * We do without the row on a full disk, because a new leader takes no writes until it has applied
- * its first entry, not even the DROP TABLE that would make room.
+ * Adds a row to raft.leaders.  On a full disk we do without the row, because a new leader takes no writes until it
+ * has applied its first entry, not even the DROP TABLE that would make room.
  */
 void
 raft_leaders_add(RaftLeaderRow *row)

@@ -47,8 +47,8 @@ extern void raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index
 								 int max);
 
 /*
- * Resets the position up to which rows count as deleted, so that the next deletion searches from
- * the beginning of the index.  Call this when a Raft snapshot may have replaced the table.
+ * Resets the position up to which rows are known to be deleted, so that the next deletion searches from the
+ * beginning of the index.  Call this when a Raft snapshot may have replaced the table.
  */
 extern void raft_old_rows_reset(RaftOldRows *rows);
 

@@ -28,8 +28,8 @@
 
 /*
  * Returns true if an object is temporary, or is a part of another object that initdb has not
- * created, as an index is of its table, or a function of its extension.  That other object then
- * decides whether both count.
+ * created, as an index is of its table, or a function of its extension.  In the latter case we judge only that
+ * other object.
  */
 static bool
 is_part_or_temporary(Oid class_id, Oid oid, Snapshot snapshot)
@@ -47,9 +47,9 @@ is_part_or_temporary(Oid class_id, Oid oid, Snapshot snapshot)
 /*
  * Returns a description of the object if a user has created it, or else NULL.
  *
- * The OID tells, whatever the kind of object and its schema.  But the user chooses the OID of a
- * large object.  And schema public goes by its name: it does not count if it was dropped and created
- * again, but it does if it was renamed.
+ * We can usually tell by the OID, whatever the kind of object and its schema.  There are two exceptions.  The user
+ * chooses the OID of a large object.  And we recognize schema public by its name: it is no user object if it was
+ * dropped and created again, but it is one if it was renamed.
  */
 static char *
 describe_if_preexisting(Oid class_id, Oid oid, Snapshot snapshot)
@@ -88,8 +88,9 @@ find_in_catalog(Oid class_id)
 }
 
 /*
- * Searches each catalog of this database whose rows objectaddress.c knows to be objects.  Of the
- * shared catalogs, only pg_subscription has objects that belong to one database.
+ * Returns a description of some object that a user has created in this database, or NULL.  We search each catalog
+ * whose rows objectaddress.c knows to be objects.  Of the shared catalogs, only pg_subscription has objects that
+ * belong to one database.
  */
 char *
 raft_find_user_object(void)

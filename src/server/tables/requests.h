@@ -56,7 +56,10 @@ extern void raft_requests_delete_expired(uint64 now, int n_new);
 extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now,
 							   RaftRequest *request);
 
-/* Does the same and returns true, unless the id has a row, even an expired one.  Deletes nothing. */
+/*
+ * Like raft_request_begin(), but never deletes a row: returns false if the request id has any row, even an expired
+ * one.
+ */
 extern bool raft_request_begin_if_new(const uint8 *head, RaftIndex index, uint64 now);
 
 /*

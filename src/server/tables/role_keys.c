@@ -187,8 +187,9 @@ raft_role_keys_remove(void)
 }
 
 /*
- * A large ACL fits only because it is compressed, and consecutive OIDs compress best.  So we try with OIDs
- * that are scattered over a range of a million.  Other nodes can always use pglz.
+ * Raises an ERROR if a catalog row's ACL might not fit into a page on a server whose roles have other OIDs.  A
+ * large ACL fits only because it is compressed, and consecutive OIDs compress best.  So we try with OIDs that are
+ * scattered over a range of a million.  Other nodes can always use pglz.
  */
 void
 raft_acl_check_size(Oid catalog, HeapTuple row, AttrNumber column)

@@ -14,12 +14,13 @@
 #include "access/htup.h"
 #include "utils/snapshot.h"
 
-/* The provider of the security labels that hold keys. */
+/* The provider of the security labels that hold the keys of roles (see role_keys.c). */
 #define RAFT_ROLE_PROVIDER	"raft_pg_role"
 
 /*
- * These return the key of a role, or "" if there is no such role; and the role with a key, or
- * InvalidOid.  They see what the MVCC snapshot shows, or the catalog snapshot if that is NULL.
+ * raft_role_key() returns the key by which all nodes know a role, or "" if there is no such role.
+ * raft_role_by_key() returns the role with a key, or InvalidOid.  They see what the MVCC snapshot shows, or the
+ * catalog snapshot if that is NULL.
  */
 extern const char *raft_role_key(Oid role, Snapshot snapshot);
 extern Oid	raft_role_by_key(const char *key, Snapshot snapshot);

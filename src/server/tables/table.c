@@ -351,8 +351,8 @@ column_mismatch(const RaftColumn *known, Form_pg_attribute column)
 
 /*
  * Returns a sentence that says how a table differs from the expected one; NULL if it does not.
- * Unless "exactly" is set, the table may have additional columns at its end.  It may always lack
- * those that an update adds, because a new library has to work before that update.
+ * Unless "exactly" is set, the table may have additional columns at its end.  It need never have those that ALTER
+ * EXTENSION UPDATE adds, because a new library has to work before that update.
  */
 static char *
 table_mismatch(const RaftTable *table, Relation relation, bool exactly)
@@ -408,11 +408,12 @@ index_mismatch(Relation relation)
 bool		raft_tables_need_prior_lock = false;
 
 /*
- * Asserts the rule of raft_tables_need_prior_lock.  This only writes to the server log, since the
- * lock will probably be granted at once, and an error would end the session in its commit.
+ * While raft_tables_need_prior_lock is set, checks that we have already locked the table that we are about to
+ * open.  This only writes to the server log, since the lock will probably be granted at once, and an error would
+ * end the session in its commit.
  *
- * raft.in_doubt is exempt.  An earlier lock would queue behind a REINDEX that waits for a local prepared transaction's
- * decision, whereas the launcher cancels that REINDEX when the applier writes the table before us.
+ * raft.in_doubt is exempt.  An earlier lock would queue behind a REINDEX that waits for a local prepared
+ * transaction's decision, whereas the launcher cancels that REINDEX when the applier writes the table before us.
  */
 static void
 check_prior_lock(const RaftTable *table, Oid oid)
@@ -426,8 +427,9 @@ check_prior_lock(const RaftTable *table, Oid oid)
 }
 
 /*
- * Installing a Raft snapshot may give the table another OID while we wait for the lock, so we look
- * again if invalidation messages have arrived, as RangeVarGetRelid() does.
+ * Looks up one of our tables by name, locks it, and returns its OID.  Installing a Raft snapshot may give the
+ * table another OID while we wait for the lock, so we look again if invalidation messages have arrived, as
+ * RangeVarGetRelid() does.
  */
 Oid
 raft_table_lock(const RaftTable *table, LOCKMODE mode)
@@ -487,7 +489,7 @@ raft_table_open(const RaftTable *table, LOCKMODE mode)
 
 /*
  * Checks the definitions of all our tables.  Takes only AccessShareLock: with a stronger lock, any
- * session that has locked one of the tables could keep the node from starting.
+ * session that has locked one of the tables could block the node's start.
  */
 void
 raft_tables_check(void)
@@ -606,8 +608,8 @@ finish_scan(TableScanDesc scan)
 }
 
 /*
- * While an old MVCC snapshot keeps the dead versions of the row from being removed, the table grows, and
- * the live version is in the last page.  So we look there first.
+ * Returns a copy of the only row of a table, or NULL.  While an old MVCC snapshot prevents the removal of the
+ * row's dead versions, the table grows, and the live version is in the last page.  So we look there first.
  */
 HeapTuple
 raft_only_row(Relation relation, Snapshot snapshot)
@@ -624,8 +626,9 @@ raft_only_row(Relation relation, Snapshot snapshot)
 }
 
 /*
- * A B-tree orders equal keys by their TIDs.  So a backward scan meets the newest version of a row first,
- * however many older ones an old MVCC snapshot is keeping.
+ * Returns a copy of the matching row with the highest primary key, or NULL.  A B-tree orders equal keys by their
+ * TIDs.  So a backward scan meets the newest version of a row first, however many older ones an old MVCC snapshot
+ * is keeping.
  */
 HeapTuple
 raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot)
@@ -634,7 +637,7 @@ raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapsh
 	SysScanDesc scan = systable_beginscan_ordered(relation, index, snapshot, n_keys, keys);
 	HeapTuple	tuple = heap_copytuple(systable_getnext_ordered(scan, BackwardScanDirection));
 
-	/* With SnapshotSelf, we could miss both versions of a row whose update commits meanwhile. */
+	/* With SnapshotSelf, we could miss both versions of a row whose update commits during the scan. */
 	Assert(IsMVCCSnapshot(snapshot));
 	systable_endscan_ordered(scan);
 	index_close(index, AccessShareLock);

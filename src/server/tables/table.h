@@ -99,9 +99,9 @@ extern const RaftTable raft_skips_table;
 #define RAFT_TABLE_MAX_COLUMNS	14
 
 /*
- * True while this session has the right to commit.  All later commits would share its wait for a
- * lock, so it may then open only raft.in_doubt (see check_prior_lock()), and those of our tables on
- * which it has a RowExclusiveLock, which also keeps REINDEX out.
+ * True while it is this session's turn in the commit order.  All later commits would share its wait for a lock, so
+ * it may then open only raft.in_doubt (see check_prior_lock()), and those of our tables on which it has a
+ * RowExclusiveLock, which also keeps REINDEX out.
  */
 extern bool raft_tables_need_prior_lock;
 

@@ -4,8 +4,8 @@
  *	  The table raft.maintenance: the tasks that this node's maintenance worker has yet to do.
  *
  * The applier inserts a task in the transaction that applies its log entry, so no crash loses it.
- * The worker deletes the task's rows when it begins, and may commit hours later.  A request that
- * comes meanwhile must neither wait for that nor be lost, so a task can have several rows.
+ * The worker deletes the task's rows when it begins, and may commit hours later.  A request that comes during that
+ * time must neither wait for that nor be lost, so a task can have several rows.
  *
  *-------------------------------------------------------------------------
  */

@@ -151,7 +151,10 @@ may_delete(const RaftTable *table)
 		(table->deleter == RAFT_DELETE_SUPERUSER && superuser());
 }
 
-/* This refuses row locks as well, because FOR UPDATE and FOR SHARE require the UPDATE privilege. */
+/*
+ * Checks that a query does not write one of our tables.  This refuses row locks as well, because FOR UPDATE and
+ * FOR SHARE require the UPDATE privilege.
+ */
 bool
 raft_permits_writing(const RaftPermissions *wanted, bool complain)
 {

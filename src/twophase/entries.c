@@ -210,9 +210,10 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 }
 
 /*
- * A session stores the index of prepared DDL in raft.defined only after it has committed the local prepared
- * transaction.  If the session did not get that far, we store the index here.  Later entries wait for that
- * step, so it can be missing only for the last entry.
+ * Completes the last applied entry, if it has committed prepared DDL.  A session stores the index of
+ * prepared DDL in raft.defined only after it has committed the local prepared transaction.  If the session
+ * did not get that far, we store the index here.  Later entries wait for that step, so it can be missing
+ * only for the last entry.
  */
 void
 raft_twophase_complete_entry(RaftGroup *group, RaftIndex index)

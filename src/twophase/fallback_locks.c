@@ -325,8 +325,9 @@ raft_fallback_locks_before_serializable(void)
 }
 
 /*
- * We get our own xid only now, after the prepared transaction has committed.  So an MVCC snapshot in which
- * our xid has ended also sees that commit.
+ * Records that a SERIALIZABLE transaction with fallback table locks has committed.  We get our own xid only
+ * now, after the prepared transaction has committed.  So an MVCC snapshot in which our xid has ended also
+ * sees that commit.
  */
 void
 raft_fallback_locks_after_serializable(RaftGroup *group)
@@ -400,9 +401,10 @@ pass_for_query(const PlannedStmt *query)
 }
 
 /*
- * We renew the query's MVCC snapshot even if we did not wait, since the last fallback table lock may have
- * been released just after the snapshot was taken.  For the same reason, we call may_exist() only for a
- * query that needs to pass these locks.
+ * Makes a query wait for the fallback table locks on the tables that it writes or locks.  We renew the
+ * query's MVCC snapshot even if we did not wait, since the last fallback table lock may have been released
+ * just after the snapshot was taken.  For the same reason, we call may_exist() only for a query that needs
+ * to pass these locks.
  */
 void
 raft_fallback_locks_before_query(QueryDesc *query, int eflags)
@@ -439,8 +441,9 @@ raft_fallback_locks_before_query(QueryDesc *query, int eflags)
 }
 
 /*
- * Most DDL on a table waits for the prepared transaction's real locks.  But WaitForLockers(), which DDL
- * with CONCURRENTLY uses, overlooks those that the applier keeps outside a transaction.
+ * Makes a utility statement wait for the fallback table locks that concern it.  Most DDL on a table waits
+ * for the prepared transaction's real locks.  But WaitForLockers(), which DDL with CONCURRENTLY uses,
+ * overlooks those that the applier keeps outside a transaction.
  */
 void
 raft_fallback_locks_before_statement(Node *statement)
@@ -468,9 +471,9 @@ raft_fallback_locks_before_statement(Node *statement)
 }
 
 /*
- * We check again at the commit, because large objects, most DDL, subscriptions and the writes of C
- * functions do not pass the fallback table locks beforehand.  From PostgreSQL 19 on, the check of a foreign
- * key does not either.
+ * Raises an ERROR if the ending transaction conflicts with a fallback table lock.  We check again at the
+ * commit, because large objects, most DDL, subscriptions and the writes of C functions do not pass the
+ * fallback table locks beforehand.  From PostgreSQL 19 on, the check of a foreign key does not either.
  */
 void
 raft_fallback_locks_before_commit(void)

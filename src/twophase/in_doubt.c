@@ -134,8 +134,8 @@ raft_in_doubt_delete(const char *gid)
 }
 
 /*
- * We scan with SnapshotSelf, which takes no predicate locks.  Those could make a SERIALIZABLE transaction
- * fail when it deletes its rows.
+ * Returns part 0 of each transaction in raft.in_doubt.  We scan with SnapshotSelf, which takes no predicate
+ * locks.  Those could make a SERIALIZABLE transaction fail when it deletes its rows.
  */
 List *
 raft_in_doubt_list(void)

@@ -55,8 +55,8 @@ read_row(Datum row, TupleDesc descriptor)
 }
 
 /*
- * twophase.c shows its list only through a set-returning function, which we call as the executor
- * does.
+ * Returns all of PostgreSQL's prepared transactions on this server.  twophase.c shows its list only through
+ * a set-returning function, which we call as the executor does.
  */
 List *
 raft_prepared_xacts(void)

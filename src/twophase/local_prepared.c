@@ -78,7 +78,10 @@ init_backends(void *array)
 		pg_atomic_init_u32(&raft_reserved_xids[i], InvalidTransactionId);
 }
 
-/* A node that starts may have local prepared transactions from its last run. */
+/*
+ * Makes the applier roll back all local prepared transactions, since a node that starts may have some from
+ * its last run.
+ */
 static void
 reset_twophase(RaftGroup *group)
 {

@@ -55,8 +55,8 @@ static RaftGroup *preparing_in = NULL;
 static List *session_locks;
 
 /*
- * A gid is unique in the whole server, so this is a shared object lock.  PostgreSQL takes no such lock on
- * class pg_class.
+ * Returns the tag of the lock that serializes the operations on a gid.  A gid is unique in the whole
+ * server, so this is a shared object lock.  PostgreSQL takes no such lock on class pg_class.
  */
 LOCKTAG
 raft_gid_lock_tag(const char *gid)

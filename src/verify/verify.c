@@ -280,7 +280,10 @@ add_missing_databases(RaftAnswer *rows, const List *compared)
 	table_close(table, AccessShareLock);
 }
 
-/* We compare one database at a time, since each comparison reads all its tables on all servers. */
+/*
+ * Compares the members' databases for raft_verify().  We compare one database at a time, since each
+ * comparison reads all its tables on all servers.
+ */
 RaftAnswer *
 raft_verify(long timeout_ms, bool checks_indexes)
 {

@@ -159,8 +159,9 @@ raft_failover_slot_propose(const RaftFailoverSlot *failover_slot, RaftFailoverSl
 }
 
 /*
- * We look up the group before we propose: if the node stopped during the wait, the error of
- * raft_group_require() would hide the proposal's outcome.
+ * Proposes a change of a failover slot, and waits until it is applied.  We look up the group before we
+ * propose: if the node stopped during the wait, the error of raft_group_require() would hide the proposal's
+ * outcome.
  */
 RaftIndex
 raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlotAction action, XLogRecPtr position)
@@ -173,9 +174,10 @@ raft_failover_slot_change(const RaftFailoverSlot *failover_slot, RaftFailoverSlo
 }
 
 /*
- * A client takes an error to mean that nothing has happened, so we must not raise one after the entry is
- * committed.  For example, a subscriber would roll back the end of a table's copy, and then need the
- * dropped slot forever: see process_syncing_tables_for_sync().
+ * Makes the last change of a client's operation on a failover slot.  A client takes an error to mean that
+ * nothing has happened, so we must not raise one after the entry is committed.  For example, a subscriber
+ * would roll back the end of a table's copy, and then need the dropped slot forever: see
+ * process_syncing_tables_for_sync().
  *
  * We wait for the applier only to let the client's next query see the change in the views.  All operations
  * on failover slots do their own waiting, in begin_operation().

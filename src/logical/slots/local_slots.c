@@ -130,8 +130,9 @@ raft_failover_slot_database_has_consumer(Oid database)
 }
 
 /*
- * The slot sync worker also acquires local slots, in order to advance them.  A consumer must not notice
- * that, so we always wait for the worker instead of reporting that the slot is in use.
+ * Acquires the local slot of a failover slot.  The slot sync worker also acquires local slots, in order to
+ * advance them.  A consumer must not notice that, so we always wait for the worker instead of reporting
+ * that the slot is in use.
  */
 bool
 raft_local_slot_acquire(const char *name, bool waits)

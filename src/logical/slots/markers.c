@@ -229,8 +229,9 @@ end_divergences(HTAB *counts, XLogReaderState *wal)
 }
 
 /*
- * A slot's restart_lsn precedes all records of the transactions that it has yet to deliver.  So the
- * divergence count of such a transaction is complete, and is the same each time that we decode it.
+ * Updates the reader's divergence counts for the WAL record that it has just read.  A slot's restart_lsn
+ * precedes all records of the transactions that it has yet to deliver.  So the divergence count of such a
+ * transaction is complete, and is the same each time that we decode it.
  */
 void
 raft_marker_track_divergence(RaftSlotReader *reader)
@@ -258,9 +259,9 @@ raft_marker_track_divergence(RaftSlotReader *reader)
 }
 
 /*
- * GetXLogInsertRecPtr() returns where the next record will begin.  If the last record has filled its page,
- * that is after the next page's header, and XLogFlush() could not flush that far.  So we subtract the
- * header.
+ * Returns the end of the last record in this server's WAL.  GetXLogInsertRecPtr() returns where the next
+ * record will begin.  If the last record has filled its page, that is after the next page's header, and
+ * XLogFlush() could not flush that far.  So we subtract the header.
  */
 XLogRecPtr
 raft_wal_end(void)

@@ -107,9 +107,9 @@ find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
 }
 
 /*
- * We put the failover slot into the log first, so that every node retains its WAL from there on.  The
- * failover slot stays temporary until we know its position, so that after an error or a crash, the leader's
- * slot sync worker drops it.
+ * Creates a failover slot and its local slot on the leader.  We put the failover slot into the log first,
+ * so that every node retains its WAL from there on.  The failover slot stays temporary until we know its
+ * position, so that after an error or a crash, the leader's slot sync worker drops it.
  */
 LogicalDecodingContext *
 raft_failover_slot_create(const char *name, const char *plugin, bool is_temporary, bool has_snapshot,

@@ -212,7 +212,10 @@ show_message(LogicalDecodingContext *context, ReorderBufferTXN *transaction, XLo
 		plugin.message_cb(context, is_transactional ? &shown : NULL, lsn, is_transactional, prefix, size, data);
 }
 
-/* ReorderBufferQueueMessage() calls show_message() at once, as it does for logicalmsg_decode(). */
+/*
+ * Passes a non-transactional message, whose entry has just been decoded, to the consumer's plugin.
+ * ReorderBufferQueueMessage() calls show_message() at once, as it does for logicalmsg_decode().
+ */
 void
 raft_plugin_show_message(void)
 {

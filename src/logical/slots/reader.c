@@ -66,9 +66,9 @@ raft_reader_advance_slot(RaftSlotReader *reader)
 /* --- reading --- */
 
 /*
- * Our commits do not flush their own commit records, so the WAL may need a flush before we can read it.  On
- * a busy node, the flush of the next log entry covers those records, and a flush of ours would only delay
- * it.  That is why we sleep first.
+ * Lets the reader go on to the current end of the WAL.  Our commits do not flush their own commit records,
+ * so the WAL may need a flush before we can read it.  On a busy node, the flush of the next log entry
+ * covers those records, and a flush of ours would only delay it.  That is why we sleep first.
  */
 void
 raft_reader_extend(RaftSlotReader *reader, int delay_ms)
@@ -147,9 +147,10 @@ raft_reader_report_gap(const RaftSlotReader *reader)
 }
 
 /*
- * We need a transaction because otherwise StartupDecodingContext() would make VACUUM ignore this process's
- * MVCC snapshots, with which we read raft.failover_slots.  Decoding fills the system caches from historic
- * catalogs, so we reset the caches before and after.
+ * Sets up a decoding context for the reader, calls body(reader), and cleans up.  We need a transaction
+ * because otherwise StartupDecodingContext() would make VACUUM ignore this process's MVCC snapshots, with
+ * which we read raft.failover_slots.  Decoding fills the system caches from historic catalogs, so we reset
+ * the caches before and after.
  */
 void
 raft_reader_run(RaftSlotReader *reader, void (*body) (RaftSlotReader *reader))

@@ -95,8 +95,9 @@ raft_slot_sync_request(RaftGroup *own, bool waits)
 }
 
 /*
- * A node has no local slots after its first Raft snapshot, a base backup or pg_upgrade.  If it creates them
- * before it applies its next entry, it can serve the consumers that already have all earlier entries.
+ * Wakes the slot sync worker if there are slots, and waits for it if local slots are missing.  A node has
+ * no local slots after its first Raft snapshot, a base backup or pg_upgrade.  If it creates them before it
+ * applies its next entry, it can serve the consumers that already have all earlier entries.
  */
 void
 raft_check_slot_sync(RaftGroup *own)
@@ -115,8 +116,9 @@ raft_check_slot_sync(RaftGroup *own)
 }
 
 /*
- * We suppress the slot sync worker's LOG messages, because CreateDecodingContext() and the snapshot builder
- * would log two for each advance.
+ * Adjusts the messages about local slots before they reach the server log.  We suppress the slot sync
+ * worker's LOG messages, because CreateDecodingContext() and the snapshot builder would log two for each
+ * advance.
  */
 void
 raft_failover_slot_filter_log(ErrorData *edata)
@@ -353,8 +355,8 @@ read_confirmed(RaftSlotReader *reader)
 
 /*
  * Advances the local slot of a failover slot, unless a consumer is reading it, whose process then advances
- * it.  We call LogStandbySnapshot() first, because decoding can restart only at such a record, and
- * PostgreSQL writes one only every 15 seconds.
+ * it.  We call LogStandbySnapshot() first, because decoding can restart only at the record that it writes,
+ * and PostgreSQL writes one only every 15 seconds.
  */
 static void
 advance_slot(const NameData *name)

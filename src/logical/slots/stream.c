@@ -400,7 +400,10 @@ limit_spills(void)
 		SetConfigOption("logical_decoding_work_mem", psprintf("%d", (int) limit_kb), PGC_USERSET, PGC_S_SESSION);
 }
 
-/* As on a plain server, a stream begins at the slot's position if the consumer names an earlier position. */
+/*
+ * Executes START_REPLICATION for a failover slot.  As on a plain server, a stream begins at the slot's
+ * position if the consumer names an earlier position.
+ */
 void
 raft_failover_slot_stream(const StartReplicationCmd *command)
 {

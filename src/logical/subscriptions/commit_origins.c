@@ -114,10 +114,11 @@ raft_origin_begin_apply(const RaftSegment *segment)
 }
 
 /*
- * Only one session can use an origin at a time.  So raft_origin_begin_apply() can fail to set up the
- * origin: a subscription's worker whose commit has become an orphan may still hold it, or the server may
- * have no room to track it.  In that case we overwrite the commit timestamp data that
- * RecordTransactionCommit() has stored.  This is second best, since a crash can undo it.
+ * Resets the applier's replication origin at the end of its transaction.  Only one session can use an
+ * origin at a time.  So raft_origin_begin_apply() can fail to set up the origin: a subscription's worker
+ * whose commit has become an orphan may still hold it, or the server may have no room to track it.  In that
+ * case we overwrite the commit timestamp data that RecordTransactionCommit() has stored.  This is second
+ * best, since a crash can undo it.
  */
 void
 raft_origin_end_apply(bool is_commit)

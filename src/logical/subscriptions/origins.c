@@ -243,9 +243,9 @@ raft_origin_restore(void *row)
 }
 
 /*
- * A failure here must not stop the leader from accepting writes, so we only warn.  That does no harm,
- * because the origin's next user tries again, and raft_origins_before_commit() stops a session whose origin
- * is behind.
+ * Makes this server's replication origins agree with raft.origins.  A failure here must not stop the leader
+ * from accepting writes, so we only warn.  That does no harm, because the origin's next user tries again,
+ * and raft_origins_before_commit() stops a session whose origin is behind.
  *
  * Only an error tells us that an origin is in use.  So even a client's session needs a subtransaction here,
  * in the rare case that an origin differs from its row.
@@ -287,7 +287,10 @@ raft_origins_before_call(Oid function)
 
 /* --- from the server to the table --- */
 
-/* This is the inverse of ReplicationOriginNameForLogicalRep().  Users cannot choose such names. */
+/*
+ * Returns the OID of the subscription that an origin's name refers to, or InvalidOid.  This is the inverse
+ * of ReplicationOriginNameForLogicalRep().  Users cannot choose such names.
+ */
 Oid
 raft_origin_subscription(const char *name, Oid *table)
 {
@@ -335,8 +338,9 @@ row_of(const char *name)
 }
 
 /*
- * We adopt only the origins of subscriptions.  Nothing says to which database a user's origin belongs, so
- * it gets its row when it is next used.
+ * Stores the progress of this server's origins in raft.origins when a database is adopted.  We adopt only
+ * the origins of subscriptions.  Nothing says to which database a user's origin belongs, so it gets its row
+ * when it is next used.
  */
 void
 raft_origins_adopt(void)

@@ -77,8 +77,9 @@ hold_lock(RaftAdoptionLock which, bool for_session)
 }
 
 /*
- * WaitForLockers() waits only for the current transaction of each owner, but CREATE INDEX CONCURRENTLY keeps the
- * lock through several.  So we repeat that until the lock is free.  We never queue for it, which would block DDL.
+ * Waits until no transaction holds one of the adoption's locks.  WaitForLockers() waits only for the
+ * current transaction of each owner, but CREATE INDEX CONCURRENTLY keeps the lock through several.  So we
+ * repeat that until the lock is free.  We never queue for it, which would block DDL.
  */
 void
 raft_adoption_await(RaftAdoptionLock which)

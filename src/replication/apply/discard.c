@@ -125,7 +125,10 @@ raft_discard_emptied_after(RaftIndex index)
 
 /* --- sessions --- */
 
-/* ExecInitNode() has opened all tables that the plan may scan, including partitions. */
+/*
+ * Raises an ERROR if a query uses a table whose rows this node has discarded.  ExecInitNode() has opened
+ * all tables that the plan may scan, including partitions.
+ */
 void
 raft_discard_check_query(const EState *estate)
 {
@@ -136,7 +139,10 @@ raft_discard_check_query(const EState *estate)
 	}
 }
 
-/* We take the locks that COPY is about to take.  From PostgreSQL 19 on, COPY can read all partitions. */
+/*
+ * Raises an ERROR if COPY TO would read a table whose rows this node has discarded.  We take the locks that
+ * COPY is about to take.  From PostgreSQL 19 on, COPY can read all partitions.
+ */
 void
 raft_discard_check_statement(const Node *statement)
 {

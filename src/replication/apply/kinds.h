@@ -38,7 +38,7 @@ typedef struct RaftBatchRun
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
 	RaftEventsKind events;		/* what the last transaction's entry means to the consumer of a failover slot */
-	uint32		padding;		/* from its RAFT_SEGMENT_PADDING */
+	uint32		padding;		/* number of padding entries, from the entry's RAFT_SEGMENT_PADDING */
 	RaftSegment origin;			/* that entry's RAFT_SEGMENT_ORIGIN, if we commit with that origin; else empty */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to

@@ -3,11 +3,10 @@
  * maintenance.c
  *	  The maintenance worker, which does slow work in the background so that the applier need not.
  *
- * It builds indexes (builder.c), and repeats the leader's VACUUM, ANALYZE and REINDEX (tasks.c).
- * One process does all that, because it needs the same lock on a table, and because that takes only
- * one of max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is
- * all that it does on a witness.
- * After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
+ * The worker builds indexes (builder.c), and repeats the leader's VACUUM, ANALYZE and REINDEX (tasks.c).
+ * One process does all that, because it needs the same lock on a table, and because that takes only one of
+ * max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is all that it
+ * does on a witness.  After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
  * (alignment.c).  It also finishes a two-phase commit whose session has failed (roles/cross_group.c).
  *
  * The launcher starts the worker on request, and the worker exits when it has nothing left to do.

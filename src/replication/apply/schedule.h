@@ -10,7 +10,7 @@
 
 #include "replication/apply/apply.h"
 
-/* Identifies a job. */
+/* Identifies a job of the maintenance worker: an index build or a task. */
 typedef struct RaftJob
 {
 	RaftMaintaining priority;

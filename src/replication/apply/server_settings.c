@@ -182,8 +182,8 @@ resets_unknown(const char *name, const char *value)
 /* --- in the caller's session --- */
 
 /*
- * We lock the table to serialize concurrent callers, since CatalogTupleUpdate() cannot retry after a
- * concurrent update.
+ * Checks a setting's new value, and stores it in raft.settings.  We lock the table to serialize concurrent
+ * callers, since CatalogTupleUpdate() cannot retry after a concurrent update.
  */
 void
 raft_server_setting_store(const char *name, const char *value)
@@ -317,8 +317,9 @@ write_new_rows(List *rows)
 }
 
 /*
- * We look at the table if it may have changed, and after each reload, which thus retries what has
- * failed.  Our own reload finds no further id to list, so it does not cause another.
+ * Writes new rows of raft.settings to postgresql.auto.conf.  We look at the table if it may have changed,
+ * and after each reload, which thus retries what has failed.  Our own reload finds no further id to list,
+ * so it does not cause another.
  */
 void
 raft_server_settings_apply(RaftGroup *group)
@@ -337,7 +338,10 @@ raft_server_settings_apply(RaftGroup *group)
 
 /* --- on a witness --- */
 
-/* The sum of the random ids tells us whether the rows have changed. */
+/*
+ * On a witness, writes the leader's rows of raft.settings to postgresql.auto.conf.  The sum of the random
+ * ids tells us whether the rows have changed.
+ */
 void
 raft_server_settings_take(const RaftAnswer *answer)
 {

@@ -43,7 +43,7 @@
 #include "util/threshold.h"
 #include "utils/catcache.h"
 
-/* After so many entries with DDL, forget_dropped_objects() empties the catalog caches. */
+/* After this many entries with DDL, forget_dropped_objects() empties the catalog caches. */
 #define DDL_PER_CACHE_RESET		256
 
 /*

@@ -59,8 +59,8 @@ typedef enum Purpose
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
-	FOR_ORIGINS = FOR_STANDBY,	/* likewise; see logical/subscriptions/origins.c */
-	FOR_TWO_PHASE = FOR_STANDBY /* likewise; see twophase/listing.c */
+	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
+	FOR_TWO_PHASE = FOR_STANDBY /* always; see twophase/listing.c */
 } Purpose;
 
 /*

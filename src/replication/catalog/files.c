@@ -689,7 +689,10 @@ raft_files_need_contents(List *relations, bool sends)
 	return found;
 }
 
-/* We do not list a rewritten table: other nodes must keep its old rows until they have stored the new ones. */
+/*
+ * Lists the tables that the transaction has dropped or truncated, for its RAFT_SEGMENT_OLD_TABLES.  We do
+ * not list a rewritten table: other nodes must keep its old rows until they have stored the new ones.
+ */
 StringInfo
 raft_files_old_tables(List *relations)
 {

@@ -181,9 +181,10 @@ raft_steps_are_due(void)
 }
 
 /*
- * A step refers to roles by their keys.  DROP ROLE should not wait for the whole transaction, so we lock
- * the names only for a moment, and raft_steps_are_outdated() detects a later change.  We do not wait for
- * that lock: the client's statement must not fail with a lock timeout for the sake of streaming.
+ * Appends the catalog changes that have not been sent yet, as a step of streamed DDL.  A step refers to
+ * roles by their keys.  DROP ROLE should not wait for the whole transaction, so we lock the names only for
+ * a moment, and raft_steps_are_outdated() detects a later change.  We do not wait for that lock: the
+ * client's statement must not fail with a lock timeout for the sake of streaming.
  */
 bool
 raft_steps_send(StringInfo out)

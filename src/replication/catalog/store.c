@@ -131,10 +131,10 @@ raft_store_begin(bool is_unrelated, void (*after_relation) (Oid))
 }
 
 /*
- * We invalidate all relations at once, because AddRelcacheInvalidationMessage() compares each message with
- * all earlier ones of the command, until it finds one for the same relation or for all.
- * RelationCacheInvalidate() skips relations that have got a file in this transaction, so those still need
- * messages of their own.
+ * Prepares for storing thousands of catalog rows.  We invalidate all relations at once, because
+ * AddRelcacheInvalidationMessage() compares each message with all earlier ones of the command, until it
+ * finds one for the same relation or for all.  RelationCacheInvalidate() skips relations that have got a
+ * file in this transaction, so those still need messages of their own.
  */
 void
 raft_store_expect_many_rows(void)

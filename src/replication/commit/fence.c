@@ -90,7 +90,10 @@ refuse_old(void)
 /* The group for whose write fence this session is waiting, or NULL if it is not waiting. */
 static RaftGroup *awaited = NULL;
 
-/* An interim leader, which is about to transfer the leadership, publishes no leader (worker/transfer.c). */
+/*
+ * Returns true if writers must wait, because the write fence is raised or this is an interim leader.  An
+ * interim leader, which is about to transfer the leadership, publishes no leader (worker/transfer.c).
+ */
 bool
 raft_fence_holds_writers(RaftGroup *group)
 {

@@ -76,8 +76,9 @@ choose_marker(LOCKTAG *tag, int partition)
 }
 
 /*
- * The markers belong to the top-level transaction, as the lock of a sequence does, so that ROLLBACK TO
- * leaves them in place.  If an error leaves one missing, all locks of its partition are considered recent.
+ * Takes a marker lock in each partition of the lock table, so that no current lock is recent.  The markers
+ * belong to the top-level transaction, as the lock of a sequence does, so that ROLLBACK TO leaves them in
+ * place.  If an error leaves one missing, all locks of its partition are considered recent.
  */
 void
 raft_recent_locks_age(void)

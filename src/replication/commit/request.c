@@ -172,7 +172,10 @@ raft_xact_request_check(void)
 	PopActiveSnapshot();
 }
 
-/* raft_is_blocking_applier() is slow, so we ask it only if the applier is slow, too. */
+/*
+ * Lets the applier pass if it is waiting for our lock on raft.requests.  raft_is_blocking_applier() is
+ * slow, so we ask it only if the applier is slow, too.
+ */
 void
 raft_xact_request_unblock_applier(RaftGroup *group)
 {
@@ -192,8 +195,9 @@ raft_xact_request_hash(void)
 }
 
 /*
- * No other entry of the commit group has this id, so their order does not matter.  But a row that has
- * expired must be deleted, which only one process at a time may do.
+ * Stores the request id in raft.requests before the session has the right to commit.  No other entry of the
+ * commit group has this id, so their order does not matter.  But a row that has expired must be deleted,
+ * which only one process at a time may do.
  */
 void
 raft_xact_request_store_early(RaftIndex index, uint64 now)

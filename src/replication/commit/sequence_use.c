@@ -498,8 +498,9 @@ count_listed(void)
 }
 
 /*
- * An OID is not added again if no commit has listed it yet, since that commit will read the position
- * later than now.  Otherwise a transaction with many statements would make the ring overflow.
+ * Adds OIDs to the shared ring of sequences whose positions the next commit must send.  An OID is not added
+ * again if no commit has listed it yet, since that commit will read the position later than now.  Otherwise
+ * a transaction with many statements would make the ring overflow.
  */
 void
 raft_fetched_add(const List *relations)

@@ -133,8 +133,9 @@ give_up(void)
 }
 
 /*
- * In another group, the entry that commits the transaction's changes is among those that are ready,
- * unless raft_cross_group_after_transaction() has given up waiting for it.
+ * Implements synchronous_commit = remote_apply, in our group and in each other group that the transaction
+ * has changed.  In another group, the entry that commits the transaction's changes is among those that are
+ * ready, unless raft_cross_group_after_transaction() has given up waiting for it.
  */
 void
 raft_synchronous_commit_await_followers(const List *other_databases)

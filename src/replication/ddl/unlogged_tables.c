@@ -73,7 +73,10 @@ reset_all(void)
 	MemoryContextSwitchTo(context);
 }
 
-/* All transactions of a term come from its leader, so each applier process checks only the first. */
+/*
+ * Empties the unlogged tables if this entry shows that another node has led.  All transactions of a term
+ * come from its leader, so each applier process checks only the first.
+ */
 void
 raft_unlogged_before_entry(const RaftEntry *entry)
 {

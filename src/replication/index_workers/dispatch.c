@@ -55,7 +55,7 @@ struct RaftDelegation
 {
 	Oid			table;
 	RaftInserter *inserter;
-	List	   *indexes;		/* their OIDs */
+	List	   *indexes;		/* OIDs of the delegated indexes */
 	const char *settings;
 	RaftTableHints *hints;
 	uint64		round;			/* the last round in which the table had jobs; 0 = none */
@@ -71,7 +71,7 @@ static struct
 	bool		is_allowed;
 	bool		is_used;
 	double		cost;			/* time spent on the entries of delegated indexes, by the applier or by workers */
-	double		previous_cost;	/* the same for the last transaction */
+	double		previous_cost;	/* "cost" of the last transaction */
 }			transaction;
 
 /* The current round or, if it has no tables, the next. */
@@ -335,8 +335,9 @@ can_delegate(Relation index)
 }
 
 /*
- * A transaction that has truncated the table, or built or invalidated one of its indexes, has a lock that
- * would block the workers.  They would not see the new files anyway.
+ * Takes over from the inserter those indexes of a table that index workers may fill.  We take none if the
+ * transaction has truncated the table, or built or invalidated one of its indexes: it then has a lock that
+ * would block the workers, and they would not see the new files anyway.
  */
 RaftDelegation *
 raft_delegation_begin(ResultRelInfo *table, RaftInserter *inserter, const char *settings)

@@ -44,7 +44,7 @@ typedef struct RaftPoolJob
 typedef struct RaftPoolTable
 {
 	Oid			oid;
-	TransactionId xmin;			/* of its row versions */
+	TransactionId xmin;			/* xmin of the row versions of its jobs */
 	int			n_indexes;
 	Oid			indexes[RAFT_POOL_INDEXES];
 	char		settings[RAFT_POOL_SETTINGS];
@@ -70,7 +70,7 @@ typedef struct RaftPool
 	Latch	   *applier;
 	pg_atomic_uint64 reads;		/* see raft_index_workers_take_reads() */
 	RaftPoolTable tables[RAFT_POOL_TABLES];
-	RaftPoolJob jobs[RAFT_POOL_JOBS];	/* a ring */
+	RaftPoolJob jobs[RAFT_POOL_JOBS];	/* a ring buffer of the queued jobs */
 } RaftPool;
 
 StaticAssertDecl(RAFT_MAX_INDEX_WORKERS <= 64, "a set of workers must fit into a uint64");
@@ -97,7 +97,7 @@ typedef struct RaftPoolMember
 /* What the server has learned about a table.  These are only hints, and have no lock. */
 typedef struct RaftTableHints
 {
-	float		cost;			/* of one job */
+	float		cost;			/* estimated time for one job, in microseconds */
 	pg_atomic_uint64 serial_until;	/* a RaftTime before which the table gets no workers */
 } RaftTableHints;
 

@@ -328,8 +328,9 @@ raft_index_table_is_large(Relation table)
 }
 
 /*
- * We also consider small tables, because the applier's time for indexes runs out much earlier with GIN or
- * HNSW, and can run out at any size with a user's function.
+ * Returns true if a follower's applier might leave this index unbuilt.  We also consider small tables,
+ * because the applier's time for indexes runs out much earlier with GIN or HNSW, and can run out at any
+ * size with a user's function.
  */
 bool
 raft_index_may_be_slow(Oid oid)

@@ -452,7 +452,10 @@ raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndex
 	set_running(NULL);
 }
 
-/* We skip a row version that has been changed again, as one of several equal rows can be. */
+/*
+ * Reports the possible duplicates of updates that still exist.  We skip a row version that has been changed
+ * again, as one of several equal rows can be.
+ */
 void
 raft_inserter_recheck(RaftInserter *inserter)
 {

@@ -95,8 +95,9 @@ waiters_tag(void)
 /* --- the maintenance worker --- */
 
 /*
- * GetLockConflicts() finds every kind of writer, also a prepared transaction.  Those that wait for
- * an index cannot have written a table with an unbuilt constraint: see await_need().
+ * Waits for the transactions that may be writing a table.  GetLockConflicts() finds every kind of writer,
+ * also a prepared transaction.  Those that wait for an index cannot have written a table with an unbuilt
+ * constraint: see await_need().
  */
 void
 raft_indexes_await_writers(Relation table)

@@ -39,9 +39,10 @@ typedef bool (*RaftIndexFilter) (const RaftUnbuilt *unbuilt);
 extern void raft_indexes_await_matching(RaftIndexFilter filter);
 
 /*
- * For the maintenance worker: waits for the end of all transactions that may be writing the table,
- * and so may not have seen the current flags of an index in pg_index.  This is WaitForLockers(),
- * except for those that have only locked the table, and now wait for the worker themselves.
+ * Called by the maintenance worker.  Waits for the end of all transactions that may be writing the table,
+ * and so may not have seen the current flags of an index in pg_index.  This is WaitForLockers(), except
+ * that we do not wait for transactions that have only locked the table, and now wait for the worker
+ * themselves.
  */
 extern void raft_indexes_await_writers(Relation table);
 

@@ -50,7 +50,7 @@ struct RaftApplying
 	/* Set by raft_applying_advance().  They only serve an estimate, so readers take no lock. */
 	pg_atomic_uint64 advanced_at;	/* time of the last call */
 	Work		recent;			/* the current period of work */
-	Work		earlier;		/* the one before it */
+	Work		earlier;		/* the period of work before "recent" */
 	float		chunk_bytes;	/* what is left of the current entry's chunks */
 };
 

@@ -142,9 +142,9 @@ update_cost(int i, double amount, RaftTime elapsed)
 }
 
 /*
- * We count all the applier's time, including that for reading the log, prefetching and committing.  The
- * throttle admits half of what the follower seems able to apply in any case, so the costs must not be too
- * low.
+ * Updates a table's cost per row with the time since the last measurement.  We count all the applier's
+ * time, including that for reading the log, prefetching and committing.  The throttle admits half of what
+ * the follower seems able to apply in any case, so the costs must not be too low.
  */
 void
 raft_pressure_measure(Oid table, int rows, Size bytes)
@@ -159,8 +159,8 @@ raft_pressure_measure(Oid table, int rows, Size bytes)
 }
 
 /*
- * Each new cost also tells the leader that we are making progress.  Otherwise a long scan would make the
- * leader lift all limits.
+ * Updates a table's cost for scanning one page.  Each new cost also tells the leader that we are making
+ * progress.  Otherwise a long scan would make the leader lift all limits.
  */
 void
 raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected)
@@ -174,7 +174,10 @@ raft_pressure_measure_scan(Oid table, int pages, RaftTime time, bool is_expected
 
 /* --- the node worker --- */
 
-/* The tables take turns, so that a busy one does not hide the others. */
+/*
+ * Returns a newly measured cost to send to the leader, or 0.  The tables take turns, so that a busy one
+ * does not hide the others.
+ */
 uint64
 raft_pressure_report(RaftGroup *group)
 {
@@ -199,8 +202,9 @@ raft_pressure_receive(RaftGroup *group, RaftTime now, RaftIndex applied, uint64 
 }
 
 /*
- * While all writers wait, the follower's progress is known only from its answers to heartbeats.  So we
- * cannot hold the lag below a few heartbeat intervals.
+ * Updates the throttle with the follower's progress, and wakes the sessions that may commit now.  While all
+ * writers wait, the follower's progress is known only from its answers to heartbeats.  So we cannot hold
+ * the lag below a few heartbeat intervals.
  */
 void
 raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftIndex applied)

@@ -49,7 +49,10 @@ raft_throttle_queue(uint64_t cost)
 	return queue;
 }
 
-/* We let the longest pause decay, so that it is forgotten within eight times its length. */
+/*
+ * Records that the follower has made progress.  We let the longest pause decay, so that it is forgotten
+ * within eight times its length.
+ */
 void
 raft_throttle_progress(RaftThrottle *throttle, RaftTime now)
 {
@@ -131,8 +134,9 @@ grant_room(RaftThrottle *throttle, RaftTime max_lag, uint64_t least)
 }
 
 /*
- * We consider the follower stopped only after more than twice its longest recent pause.  Otherwise each of
- * a series of slow steps, such as scans of a table without a key, would let all writers through.
+ * Recomputes the limits of the queues, if that is due.  We consider the follower stopped only after more
+ * than twice its longest recent pause.  Otherwise each of a series of slow steps, such as scans of a table
+ * without a key, would let all writers through.
  */
 bool
 raft_throttle_observe(RaftThrottle *throttle, RaftTime now, RaftTime max_lag, RaftIndex commit,

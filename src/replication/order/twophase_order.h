@@ -47,10 +47,10 @@ extern bool raft_twophase_order_try_commit(RaftCommitOrder *order, uint32_t sess
 extern bool raft_twophase_order_may_share(const RaftCommitOrder *order, uint32_t session);
 
 /*
- * These two are for a session whose entry is left to the applier, and return false for any other.
- * The first returns true once the entry is visible; the session then goes on, and finishes.  The
- * second returns true if the session must withdraw, with an unknown outcome, because the applier
- * cannot execute the entry without those of a later term.
+ * These two functions are for a session whose entry is left to the applier, and return false for any other
+ * session.  raft_twophase_order_is_applied() returns true once the entry is visible; the session then goes
+ * on, and finishes.  raft_twophase_order_is_overtaken() returns true if the session must withdraw, with an
+ * unknown outcome, because the applier cannot execute the entry without those of a later term.
  */
 extern bool raft_twophase_order_is_applied(const RaftCommitOrder *order, uint32_t session);
 extern bool raft_twophase_order_is_overtaken(const RaftCommitOrder *order, uint32_t session);

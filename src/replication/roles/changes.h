@@ -43,7 +43,7 @@ typedef struct RaftSharedRow
 typedef struct RaftSharedRows
 {
 	CommandId	since;
-	List	   *of[RAFT_SHARED_CATALOGS];	/* a RaftSharedRow for each */
+	List	   *of[RAFT_SHARED_CATALOGS];	/* for each catalog, a list of RaftSharedRow */
 } RaftSharedRows;
 
 /* The roles and databases that one or more statements have changed. */

@@ -315,6 +315,7 @@ raft_cross_group_discard(int64 database_id)
 /* --- in the session --- */
 
 /*
+ * Waits until this server leads a participant's group and has applied all entries of earlier leaders.
  * Unlike a transaction of the participant itself, ours may have begun before the participant's write fence
  * was lifted, because it reads the objects only after this wait.  Nor can the old rows of its differences
  * be outdated, since no applier can change a row that the transaction has updated.
@@ -352,10 +353,10 @@ group_without_applier(Oid database)
 }
 
 /*
- * A copy of the database as a template ends its applier, and the next applier needs a lock on the database
- * in InitPostgres().  Our lock could block that, directly or through a session that waits for ours, while
- * we wait for the applier to apply an entry.  The deadlock detector would not see that cycle.  So we let
- * the applier connect first.
+ * Locks another database, at a moment when its applier is connected.  A copy of the database as a template
+ * ends its applier, and the next applier needs a lock on the database in InitPostgres().  Our lock could
+ * block that, directly or through a session that waits for ours, while we wait for the applier to apply an
+ * entry.  The deadlock detector would not see that cycle.  So we let the applier connect first.
  */
 void
 raft_participant_lock(Oid database, LOCKMODE mode)
@@ -469,8 +470,8 @@ raft_cross_group_prepare(Oid database, RaftTerm term, const List *records)
 }
 
 /*
- * The commit must happen in the term of the prepare: in a later term, another leader may have discarded the
- * changes before our entry.
+ * Commits the prepared changes of a session whose own database has no group.  The commit must happen in the
+ * term of the prepare: in a later term, another leader may have discarded the changes before our entry.
  */
 void
 raft_cross_group_commit(Oid database, RaftTerm term)
@@ -528,8 +529,8 @@ announce_outcome(RaftGroup *group, Oid database, bool is_commit)
 }
 
 /*
- * An aborted transaction may be an orphan that its group still commits.  So we leave that case to
- * the maintenance worker, which can wait for the outcome.
+ * Tells the participants how the transaction has ended.  An aborted transaction may be an orphan that its
+ * group still commits.  So we leave that case to the maintenance worker, which can wait for the outcome.
  */
 List *
 raft_cross_group_after_transaction(bool is_commit)

@@ -241,8 +241,9 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 /* --- roles --- */
 
 /*
- * In PostgreSQL 15, DropRole() misses a membership that a concurrent transaction grants, and the
- * row stays behind.  We leave such a row out: it grants nothing, and other nodes cannot store it.
+ * Returns a record for each of these rows of pg_auth_members.  In PostgreSQL 15, DropRole() misses a
+ * membership that a concurrent transaction grants, and the row stays behind.  We leave such a row out: it
+ * grants nothing, and other nodes cannot store it.
  */
 List *
 raft_describe_memberships(Oid member, Oid role, Snapshot snapshot)

@@ -68,8 +68,8 @@ awaited_by(Oid database)
 }
 
 /*
- * We take the committed index, since a transaction becomes visible a moment before the group's visible
- * index says so.
+ * Appends a record with the log index of the group that governs the roles.  We take the committed index,
+ * since a transaction becomes visible a moment before the group's visible index says so.
  */
 List *
 raft_other_logs_describe(List *records, Oid database)
@@ -117,9 +117,10 @@ raft_other_logs_await(const List *log_indexes)
 }
 
 /*
- * CommitTransaction() makes a new role visible to scans before it sends the invalidations.  So the
- * syscache, which our callers use next, may still say that there is no such role.  Then we wait for
- * the lock as well, which the creator releases only afterwards.
+ * Returns the role with this key, or prevents other workers from creating it.  CommitTransaction() makes a
+ * new role visible to scans before it sends the invalidations.  So the syscache, which our callers use
+ * next, may still say that there is no such role.  Then we wait for the lock as well, which the creator
+ * releases only afterwards.
  */
 Oid
 raft_role_find_or_reserve(const char *key)

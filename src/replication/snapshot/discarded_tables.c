@@ -105,14 +105,20 @@ raft_entry_old_tables(const RaftEntry *entry, bool are_gone)
 	return tables;
 }
 
-/* Logical decoding would even skip the earlier rows of a marked table, because of its relrewrite. */
+/*
+ * Returns false if a logical slot or the apply function may still need the rows that we would discard.
+ * Logical decoding would even skip the earlier rows of a marked table, because of its relrewrite.
+ */
 bool
 raft_may_discard(const char *apply_function)
 {
 	return apply_function == NULL && !raft_has_logical_slot();
 }
 
-/* We commit the mark first, since after an error its invalidation would not reach other sessions. */
+/*
+ * Marks these tables as discarded, and empties them.  We commit the mark first, since after an error its
+ * invalidation would not reach other sessions.
+ */
 void
 raft_discard_tables(const List *tables)
 {
@@ -143,9 +149,10 @@ spare_given_files(void *arg, RaftIndex index, const RaftEntry *entry)
 }
 
 /*
- * The source cannot tell whether a dropped table has given its file to another one, as with pg_repack.  Our
- * own log can, if it has that entry.  So the majority that has committed the entry keeps the rows, and only
- * a node that does not have it may need a snapshot after all (take_file() in catalog/relations.c).
+ * Discards the tables that the source of a Raft snapshot no longer has.  The source cannot tell whether a
+ * dropped table has given its file to another one, as with pg_repack.  Our own log can, if it has that
+ * entry.  So the majority that has committed the entry keeps the rows, and only a node that does not have
+ * it may need a snapshot after all (take_file() in catalog/relations.c).
  */
 void
 raft_discard_dropped_tables(RaftGroup *group, const RaftGroupMember *source)

@@ -59,9 +59,10 @@ raft_divergence_mark(void)
 }
 
 /*
- * The WAL record that we write here also keeps a message in the right order.  logicalmsg_decode() gives a
- * message the LSN at which its record ends.  If the next record were a change of another subtransaction,
- * the two would have the same LSN, and ReorderBufferIterTXNNext() could return either first.
+ * Records in the WAL that the write set has the last message or TRUNCATE record.  The WAL record that we
+ * write here also keeps a message in the right order.  logicalmsg_decode() gives a message the LSN at which
+ * its record ends.  If the next record were a change of another subtransaction, the two would have the same
+ * LSN, and ReorderBufferIterTXNNext() could return either first.
  */
 void
 raft_divergence_note_record(void)
@@ -87,6 +88,7 @@ expression_may_write(Node *node, void *context)
 }
 
 /*
+ * Marks the transaction as divergent if a nested command may have put our events out of order.
  * ExecInsert() and its relatives store a row, insert its index entries, and then evaluate the conditions of
  * its AFTER triggers, ours among them.  If a function in one of these steps writes a row or a message, that
  * write follows the row in the WAL, but precedes it among our events.  Far more often, the nested command

@@ -236,7 +236,8 @@ raft_events_after_truncate(Oid table, XLogRecPtr since)
 }
 
 /*
- * We need to look only for partitioned tables.  Any other table either has a capture trigger, or needs no
+ * Executes a utility statement, and adds an event if it truncates a table that has no capture trigger.  We
+ * need to look only for partitioned tables.  Any other table either has a capture trigger, or needs no
  * event, and then must not cost a WAL flush.
  */
 void

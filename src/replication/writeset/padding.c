@@ -30,7 +30,7 @@ static struct
 	int64		n_records;		/* those of them that are a RaftLogicalRecord */
 	int64		n_dropped;		/* rows written in tables that were then truncated or dropped */
 	int64		n_sent;			/* rows and records that were encoded for other nodes */
-	uint32		padding;		/* the result */
+	uint32		padding;		/* the result of raft_padding_length() */
 }			counts;
 
 /* Clears "counts".  Code that changes them must first pass this function to raft_forget_at_xact_end(). */
@@ -88,6 +88,7 @@ raft_padding_count_sent(void)
 }
 
 /*
+ * Decides how many padding entries the transaction needs, from an upper bound of its events on any node.
  * Other nodes decode at most one event for each row and record that was sent.  This node also decodes the
  * rows that were not sent.  Some are in no event, so we also ask PostgreSQL's statistics.  The statistics
  * are not enough by themselves, because they forget rows at a subscription's TRUNCATE, which calls no hook.

@@ -83,7 +83,7 @@ struct RaftSearch
 	MemoryContext row_context;	/* reset after comparing or hashing each row */
 	int			n_columns;		/* number of columns in the key */
 	KeyColumn  *columns;
-	Bitmapset  *key;			/* their attribute numbers */
+	Bitmapset  *key;			/* attribute numbers of the key's columns */
 	const RaftDecodedColumns *sent; /* all columns, for the checksum */
 	bool		has_oid_aliases;	/* the key can contain OIDs of roles or databases */
 

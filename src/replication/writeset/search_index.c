@@ -91,9 +91,9 @@ distinct_values(Relation table, AttrNumber column)
 }
 
 /*
- * The rank is the number of distinct values in the searched columns.  If these are all key columns
- * of a unique index, it is a huge value instead, which is higher for a primary key than for other
- * unique indexes, since those may contain many nulls.
+ * Estimates how well an index finds rows by this key.  The rank is the number of distinct values in the
+ * searched columns.  If these are all key columns of a unique index, it is a huge value instead, which is
+ * higher for a primary key than for other unique indexes, since those may contain many nulls.
  */
 double
 raft_index_rank(Relation table, Relation index, const Bitmapset *key, int *n_keys)
@@ -235,7 +235,8 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 bool
 raft_provide_search_index(Relation table, const Bitmapset *key)
 {
-	static List *failed = NIL;	/* the indexes that we leave to the maintenance worker for good */
+	static List *failed = NIL;	/* the indexes that we have failed to build, and leave to the maintenance worker
+								 * from now on */
 	Oid			oid = choose_unbuilt(table, key);
 	Relation	index;
 

@@ -40,7 +40,7 @@
  * reason.
  */
 pg_noreturn static void
-refuse(const char *detail)
+refuse_clone(const char *detail)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -103,9 +103,9 @@ check_record(XLogReaderState *reader)
 		return;
 	table = raft_rel_file_relation(file);
 	if (!OidIsValid(table))
-		refuse("A table was written, and then dropped or rewritten, after the promotion.");
+		refuse_clone("A table was written, and then dropped or rewritten, after the promotion.");
 	if (!is_harmless(table))
-		refuse(psprintf("Table \"%s.%s\" was written after the promotion.",
+		refuse_clone(psprintf("Table \"%s.%s\" was written after the promotion.",
 						get_namespace_name(get_rel_namespace(table)), get_rel_name(table)));
 }
 
@@ -122,11 +122,11 @@ find_promotion(const RaftLogSummary *log)
 	XLogSegNo	segment;
 
 	if (!log->is_promoted || !tliInHistory(log->timeline, history))
-		refuse("It is not a promoted standby, so it is not known what was written here.");
+		refuse_clone("It is not a promoted standby, so it is not known what was written here.");
 	promotion = tliSwitchPoint(log->timeline, history, NULL);
 	XLByteToSeg(promotion, segment, wal_segment_size);
 	if (segment <= XLogGetLastRemovedSegno())
-		refuse("The WAL since the promotion has been removed, so it is not known what was written here.");
+		refuse_clone("The WAL since the promotion has been removed, so it is not known what was written here.");
 	return promotion;
 }
 
@@ -161,7 +161,7 @@ check_not_written(const RaftLogSummary *log)
 		while (reader->EndRecPtr < end)
 		{
 			if (XLogReadRecord(reader, &error) == NULL)
-				refuse(psprintf("The WAL since the promotion cannot be read: %s.",
+				refuse_clone(psprintf("The WAL since the promotion cannot be read: %s.",
 								error != NULL ? error : "it ends too early"));
 			check_record(reader);
 			CHECK_FOR_INTERRUPTS();
@@ -197,10 +197,10 @@ raft_clone_check(const RaftNodeRow *stored, bool is_witness)
 	raft_log_summarize(&log);
 	raft_applied_read(&applied);
 	if (stored->is_witness || is_witness)
-		refuse("A witness has no data.");
+		refuse_clone("A witness has no data.");
 	if (stored->adoption != RAFT_ADOPTION_NONE || applied.index == 0 ||
 		memcmp(log.group, stored->group_id, RAFT_GROUP_ID_BYTES) != 0)
-		refuse("The backup was taken before the original had finished starting its group.");
+		refuse_clone("The backup was taken before the original had finished starting its group.");
 	check_not_written(&log);
 }
 
@@ -242,7 +242,7 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 
 		if (!raft_log_read_base(NULL, log.file, applied.oldest_chunk - 1, &base) ||
 			base.term != applied.term)
-			refuse("Its log does not have the beginning of a large transaction.");
+			refuse_clone("Its log does not have the beginning of a large transaction.");
 		installed.index = base.index;
 		installed.clock = base.clock;
 		installed.configuration =

@@ -196,7 +196,7 @@ unlabel_other_databases(void)
  * databases, or NULL.
  */
 static void
-leave(bool cascade, const RaftCall *others)
+leave_group(bool cascade, const RaftCall *others)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 	RaftNodeRow row;
@@ -239,7 +239,7 @@ raft_leave_database(RaftCall *call)
 	if (!call->cascade)
 		check_dependents();
 	if (call->acts)
-		leave(call->cascade, NULL);
+		leave_group(call->cascade, NULL);
 	else
 	{
 		apply_remaining_entries();
@@ -285,5 +285,5 @@ raft_leave_group(bool cascade)
 			raft_give_up_leadership(raft_group_require(), "raft_leave()");
 		(void) raft_call_in_other_databases(&call);
 	}
-	leave(cascade, covers_server ? &call : NULL);
+	leave_group(cascade, covers_server ? &call : NULL);
 }

@@ -372,7 +372,7 @@ continues_alone(const Survivor *self)
  * that is alone is its own majority, which is no error in a call that covers the server.
  */
 static void
-examine(Survivor *self, bool covers_server)
+examine_survivor(Survivor *self, bool covers_server)
 {
 	*self = (Survivor) {.conninfo = ""};
 	raft_node_row_lock();
@@ -393,7 +393,7 @@ examine(Survivor *self, bool covers_server)
  * read a second time, because the node may have advanced until it was stopped.
  */
 static void
-recover(Survivor *self)
+recover_survivor(Survivor *self)
 {
 	if (self->is_alone)
 		ereport(NOTICE,
@@ -445,9 +445,9 @@ raft_recover_database(RaftCall *call)
 
 	if (has_own_log() && !raft_database_is_empty(MyDatabaseId))
 	{
-		examine(&self, true);
+		examine_survivor(&self, true);
 		if (call->acts)
-			recover(&self);
+			recover_survivor(&self);
 		call->kept = kept_index(&self);
 	}
 	else if (!call->acts && !raft_database_is_alone(MyDatabaseId))
@@ -470,7 +470,7 @@ raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
 	raft_check_may_change_node("raft_recover()");
 	raft_check_superuser("raft_recover()");
 	covers_server = raft_call_covers_server("raft_recover()");
-	examine(&self, covers_server);
+	examine_survivor(&self, covers_server);
 	if (covers_server)
 		others = raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_RECOVER});
 	if (!accept_loss)
@@ -481,7 +481,7 @@ raft_recover_node(bool accept_loss, RaftIndex *kept, RaftIndex *last)
 				 errhint("Check on their own servers that no majority of the members is running, since it would continue with newer data.  Then call this function with accept_loss => true.")));
 	if (covers_server)
 		(void) raft_call_in_other_databases(&(RaftCall) {.kind = RAFT_CALL_RECOVER,.acts = true});
-	recover(&self);
+	recover_survivor(&self);
 	*kept = kept_index(&self);
 	*last = self.last;
 	return self.log.is_at_target;
@@ -513,7 +513,7 @@ check_not_running(void)
  * another server or before pg_upgrade.  Unless "acts" is true, only checks that it may.
  */
 static void
-confirm(const RaftLogSummary *log, bool acts)
+confirm_log(const RaftLogSummary *log, bool acts)
 {
 	if (log->is_at_target)
 		ereport(ERROR,
@@ -541,7 +541,7 @@ raft_confirm_database(RaftCall *call)
 	raft_node_row_lock();
 	raft_log_summarize(&log);
 	if (log.is_clone)
-		confirm(&log, call->acts);
+		confirm_log(&log, call->acts);
 	call->must_start = log.is_clone || !raft_database_label_is_current(MyDatabaseId);
 }
 
@@ -584,5 +584,5 @@ raft_confirm_identity(void)
 	raft_node_row_lock();
 	check_not_running();
 	raft_log_summarize(&log);
-	confirm(&log, true);
+	confirm_log(&log, true);
 }

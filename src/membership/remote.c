@@ -143,7 +143,7 @@ raft_answer_append(RaftAnswer *answer, const RaftAnswer *other)
  * next call.
  */
 static const char *
-ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int timeout_ms)
+ask_leader(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int timeout_ms)
 {
 	answer->query = query;
 	answer->keep = keep;
@@ -184,10 +184,10 @@ raft_query_leader(const char *query, const char *secret, RaftTime deadline, cons
 	 * than the call itself.  That query also makes the leader's backend watch the connection, so
 	 * that the forwarded call ends on the leader if our client cancels it.
 	 */
-	(void) ask(&answer, "SELECT pg_catalog.set_config('client_connection_check_interval', '100', false)",
+	(void) ask_leader(&answer, "SELECT pg_catalog.set_config('client_connection_check_interval', '100', false)",
 			   true, group->node_name, raft_connect_timeout_ms);
 	answer.secret = secret;
-	*result = ask(&answer, query, false, group->node_name,
+	*result = ask_leader(&answer, query, false, group->node_name,
 				  left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 
 	/*

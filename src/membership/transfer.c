@@ -111,7 +111,7 @@ is_catching_up(RaftGroup *group, RaftNodeId successor)
 	return false;
 }
 
-/* Identifies a requested transfer of leadership for the cleanup callback withdraw(). */
+/* Identifies a requested transfer of leadership for the cleanup callback withdraw_request(). */
 typedef struct Request
 {
 	RaftGroup  *group;
@@ -123,7 +123,7 @@ typedef struct Request
  * wait.  This is a callback for PG_ENSURE_ERROR_CLEANUP().
  */
 static void
-withdraw(int code, Datum arg)
+withdraw_request(int code, Datum arg)
 {
 	Request    *request = (Request *) DatumGetPointer(arg);
 
@@ -156,14 +156,14 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
 	Request		request = {.group = group,.successor = successor};
 
-	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+	PG_ENSURE_ERROR_CLEANUP(withdraw_request, PointerGetDatum(&request));
 	if (deadline != WHILE_CATCHING_UP)
 		(void) transfer_times_out(group, successor, deadline);
 	else
 		while (transfer_times_out(group, successor, raft_deadline_in(raft_wait_timeout_ms)) &&
 			   is_catching_up(group, successor))
 			continue;
-	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
+	PG_END_ENSURE_ERROR_CLEANUP(withdraw_request, PointerGetDatum(&request));
 	ConditionVariableCancelSleep();
 	return raft_transfer_wanted(group) != successor;
 }

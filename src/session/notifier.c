@@ -116,7 +116,7 @@ add_name(StringInfo payload, const char *key, const char *name)
  * JSON object with this node's name, the leader's name, is_leader and the term.
  */
 static void
-notify(const NodeState *state)
+send_notification(const NodeState *state)
 {
 	StringInfoData payload;
 
@@ -257,7 +257,7 @@ await_applier(RaftGroup *group)
  * applier makes progress.
  */
 static void
-announce(RaftGroup *group, const NodeState *state, Progress *progress)
+announce_state(RaftGroup *group, const NodeState *state, Progress *progress)
 {
 	if (state->is_leader && !state->is_current)
 	{
@@ -265,14 +265,14 @@ announce(RaftGroup *group, const NodeState *state, Progress *progress)
 		return;					/* the caller reads the node's state again, and retries */
 	}
 	if (progress->notified != state->changes)
-		notify(state);
+		send_notification(state);
 	progress->notified = state->changes;
 	notify_function(group, state);
 	raft_group_set_role_changes_notified(group, state->changes);
 }
 
 /*
- * Recovers from an error in announce(), and aborts the transaction; call this in a PG_CATCH block.
+ * Recovers from an error in announce_state(), and aborts the transaction; call this in a PG_CATCH block.
  * Logs the error, unless this process has logged one before, or "is_outdated" says that the node's
  * role or leader has changed again since the attempt began.  "context" is a memory context that survives the
  * abort.
@@ -314,7 +314,7 @@ pause_after_error(Progress *progress)
  * and then pauses before returning, unless the role or leader has changed again in the meantime.
  */
 static void
-iterate(RaftGroup *group, Progress *progress)
+try_announcement(RaftGroup *group, Progress *progress)
 {
 	MemoryContext context = CurrentMemoryContext;
 	NodeState	state;
@@ -337,7 +337,7 @@ iterate(RaftGroup *group, Progress *progress)
 		 * while other processes wait for us, for example in DROP DATABASE.
 		 */
 		raft_handle_interrupts();
-		announce(group, &state, progress);
+		announce_state(group, &state, progress);
 	}
 	PG_CATCH();
 	{
@@ -375,7 +375,7 @@ notifier_body(void *arg)
 												ALLOCSET_DEFAULT_SIZES));
 
 	while (raft_group_role_changes(group) != raft_group_role_changes_notified(group))
-		iterate(group, &progress);
+		try_announcement(group, &progress);
 	proc_exit(0);
 }
 

@@ -299,7 +299,7 @@ raft_primary_only_xact_event(XactEvent event)
  * earlier copy of the slot.
  */
 static void
-dismiss(PrimaryOnlyWorker *slot, const PrimaryOnlyWorker *seen, Oid database)
+restart_worker(PrimaryOnlyWorker *slot, const PrimaryOnlyWorker *seen, Oid database)
 {
 	MemoryContext context = CurrentMemoryContext;
 	bool		must_end;
@@ -323,7 +323,7 @@ dismiss(PrimaryOnlyWorker *slot, const PrimaryOnlyWorker *seen, Oid database)
 /*
  * Checks another extension's background worker that is not connected to a database, against the
  * group in slot n.  Records in the worker's "slot" when that group's node is a follower with a
- * known leader, and calls dismiss() to restart the worker once the node has become the leader.
+ * known leader, and calls restart_worker() to restart the worker once the node has become the leader.
  * "seen" is the caller's copy of the worker's slot.
  */
 static void
@@ -332,7 +332,7 @@ watch_server_wide(PrimaryOnlyWorker *slot, const PrimaryOnlyWorker *seen, RaftGr
 	uint64		bit = UINT64CONST(1) << n % 64;
 
 	if (raft_group_role(group) == RAFT_LEADER && (seen->followed[n / 64] & bit) != 0)
-		dismiss(slot, seen, group->database);
+		restart_worker(slot, seen, group->database);
 	else if (raft_group_role(group) == RAFT_FOLLOWER && raft_group_leader(group) != 0)
 	{
 		SpinLockAcquire(&primary_only_workers->mutex);
@@ -363,6 +363,6 @@ raft_watch_primary_only_workers(RaftGroup *group, int n)
 			watch_server_wide(&primary_only_workers->slots[i], &seen, group, n);
 		else if (seen.state == PRIMARY_ONLY_WORKING && seen.database == group->database &&
 				 (raft_group_role(group) != RAFT_LEADER || raft_group_term(group) != seen.term))
-			dismiss(&primary_only_workers->slots[i], &seen, group->database);
+			restart_worker(&primary_only_workers->slots[i], &seen, group->database);
 	}
 }

@@ -231,7 +231,7 @@ set_default(bool read_only)
  * is to look read-only (shows_read_only), and otherwise "off".  The show hooks below use this.
  */
 static const char *
-show(bool value)
+show_boolean(bool value)
 {
 	return value || shows_read_only ? "on" : "off";
 }
@@ -239,19 +239,19 @@ show(bool value)
 static const char *
 show_default(void)
 {
-	return show(DefaultXactReadOnly);
+	return show_boolean(DefaultXactReadOnly);
 }
 
 static const char *
 show_transaction(void)
 {
-	return show(XactReadOnly);
+	return show_boolean(XactReadOnly);
 }
 
 static const char *
 show_standby(void)
 {
-	return show(RecoveryInProgress());
+	return show_boolean(RecoveryInProgress());
 }
 
 /*
@@ -379,7 +379,7 @@ confirm_login(void)
  * Before its first write on a leader, a session may also need its login confirmed.
  */
 static void
-reconsider(void)
+recheck_read_only(void)
 {
 	confirm_login();
 	if (is_forced && raft_my_lxid() == compared &&
@@ -430,7 +430,7 @@ raft_read_only_before_query(QueryDesc *query, int flags)
 	{
 		show_lost_leadership();
 		is_outdated = raft_fence_await_query(query->plannedstmt, query->snapshot);
-		reconsider();
+		recheck_read_only();
 	}
 	if (is_client)
 		raft_fence_note();
@@ -490,7 +490,7 @@ raft_read_only_utility(const RaftUtility *call)
 	if (waits_at_fence() && raft_fence_await_statement(statement))
 	{
 		raft_client_use_leader(false);
-		reconsider();
+		recheck_read_only();
 	}
 	if (is_client && IsA(statement, ListenStmt))
 		check_listen(((ListenStmt *) statement)->conditionname);
@@ -623,7 +623,7 @@ raft_read_only_before_large_object(bool is_write)
 		raft_replicates_database())
 	{
 		raft_fence_await(group);
-		reconsider();
+		recheck_read_only();
 	}
 	if (is_client)
 		raft_fence_note();

@@ -130,7 +130,7 @@ has_bytes(Side *side)
  * too.
  */
 static void
-fill(Side *side)
+fill_buffer(Side *side)
 {
 	int			n = socket_io(side->conn, side->data, RAFT_RELAY_BYTES, false);
 
@@ -149,7 +149,7 @@ fill(Side *side)
  * and discards the bytes, if the connection "to" is broken.
  */
 static bool
-flush(Side *from, Side *to)
+flush_buffer(Side *from, Side *to)
 {
 	int			n = 1;
 
@@ -241,7 +241,7 @@ await_sockets(RaftTime deadline)
 		if (events[i].events & (WL_LATCH_SET | WL_SOCKET_CLOSED))
 			handle_latch();
 		else if (events[i].events & WL_SOCKET_READABLE)
-			fill(events[i].user_data);
+			fill_buffer(events[i].user_data);
 	}
 	return n > 0 && !leader.is_closed;
 }
@@ -305,9 +305,9 @@ raft_relay_copy_bytes(const StringInfoData *cancel)
 	{
 		if (QueryCancelPending)
 			forward_cancel(cancel);
-		if (!flush(&client, &leader))
+		if (!flush_buffer(&client, &leader))
 			client.is_closed = true;
-		if (!flush(&leader, &client))
+		if (!flush_buffer(&leader, &client))
 			return;
 	} while (await_sockets(0));
 	if (!leader.is_closed && !relay.has_ended)
@@ -341,7 +341,7 @@ raft_relay_receive(StringInfo message, RaftTime deadline)
 	{
 		while (IS_EMPTY(&leader))
 		{
-			if (!flush(&client, &leader) || !await_sockets(deadline))
+			if (!flush_buffer(&client, &leader) || !await_sockets(deadline))
 				return 0;
 		}
 		if (i < 5)

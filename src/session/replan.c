@@ -32,7 +32,7 @@ raft_can_replan(const PlannedStmt *planned)
  * that of one statement.  Earlier statements are replaced by spaces, to keep all positions.
  */
 static RawStmt *
-parse(const char *source, const PlannedStmt *planned)
+parse_statement(const char *source, const PlannedStmt *planned)
 {
 	char	   *text = planned->stmt_len <= 0 ? pstrdup(source) :
 		pnstrdup(source, planned->stmt_location + planned->stmt_len);
@@ -55,7 +55,7 @@ parse(const char *source, const PlannedStmt *planned)
 
 /* Returns the list of plans for a raw parse tree, with the portal's parameters. */
 static List *
-plan(Portal portal, RawStmt *raw)
+plan_statement(Portal portal, RawStmt *raw)
 {
 	ParamListInfo params = portal->portalParams;
 	int			n = params == NULL ? 0 : params->numParams;
@@ -101,8 +101,8 @@ PlannedStmt *
 raft_replan(PlannedStmt *old)
 {
 	Portal		portal = ActivePortal;
-	RawStmt    *raw = parse(portal->sourceText, old);
-	List	   *plans = raw == NULL ? NIL : plan(portal, raw);
+	RawStmt    *raw = parse_statement(portal->sourceText, old);
+	List	   *plans = raw == NULL ? NIL : plan_statement(portal, raw);
 	PlannedStmt *new = list_length(plans) == 1 ? linitial(plans) : NULL;
 
 	if (new == NULL || new->commandType != old->commandType ||

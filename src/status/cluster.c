@@ -278,7 +278,7 @@ add_database(RaftCluster *cluster, const char *name, const char *id)
 
 /* Returns true if this row of a report is about a node that leads and hears from a majority. */
 static bool
-leads(const char *const *row)
+reports_leading(const char *const *row)
 {
 	return row[REPORT_ROLE] != NULL && strcmp(row[REPORT_ROLE], raft_role_name(RAFT_LEADER)) == 0 &&
 		row[REPORT_TERM] != NULL && raft_report_is_true(row[REPORT_HAS_QUORUM]);
@@ -294,7 +294,7 @@ find_leader(const RaftCluster *cluster, RaftClusterDatabase *database)
 	{
 		const char *const *row = database->nodes[i].column;
 
-		if (leads(row) && strtou64(row[REPORT_TERM], NULL, 10) > highest)
+		if (reports_leading(row) && strtou64(row[REPORT_TERM], NULL, 10) > highest)
 		{
 			database->leader = i;
 			highest = strtou64(row[REPORT_TERM], NULL, 10);

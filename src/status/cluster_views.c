@@ -59,7 +59,7 @@ raft_cluster_nodes(void)
  * is NULL, unless "is_bound_useful" says that a lower bound is better than nothing, and that bound is not zero.
  */
 static const char *
-longest(const RaftCluster *cluster, int server, RaftReportColumn column, bool is_bound_useful)
+longest_interval(const RaftCluster *cluster, int server, RaftReportColumn column, bool is_bound_useful)
 {
 	const char *result = NULL;
 	double		most = -1;
@@ -119,7 +119,8 @@ raft_cluster_server_rows(const RaftCluster *cluster)
 
 		RAFT_ANSWER_ADD(rows, server->member.name, kind_of(server), cluster->main->nodes[i].column[REPORT_ROLE],
 						raft_cluster_states[worst->nodes[i].state], database,
-						longest(cluster, i, REPORT_REPLAY_LAG, true), longest(cluster, i, REPORT_TAKEOVER_TIME, false),
+						longest_interval(cluster, i, REPORT_REPLAY_LAG, true),
+						longest_interval(cluster, i, REPORT_TAKEOVER_TIME, false),
 						is_copying ? psprintf("%.1f", server->copied) : NULL,
 						is_copying && server->time_left >= 0 ? psprintf("%.0f s", server->time_left) : NULL,
 						raft_conninfo_host(server->member.conninfo), SERVER_COLUMN(server, REPORT_PENDING_RESTART), reason);

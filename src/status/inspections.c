@@ -45,13 +45,14 @@ shmem_init(void *memory)
 
 /* Forgets the last inspection, since nobody counts the commits of a database whose node is stopped. */
 static void
-reset(RaftGroup *group)
+reset_inspection(RaftGroup *group)
 {
 	pg_atomic_fetch_add_u64(&group->inspection->changes, 1);
 }
 
 const RaftGroupPart raft_inspection_part = {
-	.pointer = offsetof(RaftGroup, inspection),.size = sizeof(RaftInspection),.init = shmem_init,.reset = reset
+	.pointer = offsetof(RaftGroup, inspection),.size = sizeof(RaftInspection),.init = shmem_init,
+	.reset = reset_inspection
 };
 
 /*
@@ -75,7 +76,7 @@ raft_inspection_xact_event(XactEvent event)
 	{
 		is_changing = false;
 		if ((group = raft_group_find_unlocked(MyDatabaseId)) != NULL)
-			reset(group);
+			reset_inspection(group);
 	}
 }
 

@@ -45,7 +45,7 @@ raft_append_object(List *objects, Oid class_id, Oid object_id)
 
 /* Adds an object to the set, unless it is there already. */
 static void
-add(Found *found, Oid class_id, Oid object_id)
+add_object(Found *found, Oid class_id, Oid object_id)
 {
 	Oid			key[] = {class_id, object_id};
 
@@ -59,7 +59,7 @@ add(Found *found, Oid class_id, Oid object_id)
 
 /* Frees the set's hash table, and returns its list of ObjectAddress. */
 static List *
-finish(Found *found)
+finish_set(Found *found)
 {
 	hash_destroy(found->known);
 	return found->objects;
@@ -74,7 +74,7 @@ add_view_of(Found *found, Oid rule)
 	foreach_ptr(FormData_pg_depend, row, raft_catalog_dependencies(RewriteRelationId, rule, NULL))
 	{
 		if (row->deptype == DEPENDENCY_INTERNAL)
-			add(found, row->refclassid, row->refobjid);
+			add_object(found, row->refclassid, row->refobjid);
 	}
 }
 
@@ -97,7 +97,7 @@ add_dependents(Found *found, bool only_parts)
 		{
 			if (row->objsubid == 0 && (!only_parts || row->deptype != DEPENDENCY_NORMAL ||
 									   object->classId == NamespaceRelationId))
-				add(found, row->classid, row->objid);
+				add_object(found, row->classid, row->objid);
 		}
 	}
 }
@@ -108,9 +108,9 @@ raft_with_dependents(const List *objects)
 	Found		found = {0};
 
 	foreach_ptr(ObjectAddress, object, objects)
-		add(&found, object->classId, object->objectId);
+		add_object(&found, object->classId, object->objectId);
 	add_dependents(&found, false);
-	return finish(&found);
+	return finish_set(&found);
 }
 
 /*
@@ -124,7 +124,7 @@ raft_type_dependents(Oid type)
 	Found		types = {0};
 	List	   *rows = NIL;
 
-	add(&types, TypeRelationId, type);
+	add_object(&types, TypeRelationId, type);
 	for (int i = 0; i < list_length(types.objects); i++)
 	{
 		Oid			oid = ((const ObjectAddress *) list_nth(types.objects, i))->objectId;
@@ -134,12 +134,12 @@ raft_type_dependents(Oid type)
 		{
 			rows = lappend(rows, row);
 			if (row->classid == TypeRelationId)
-				add(&types, TypeRelationId, row->objid);
+				add_object(&types, TypeRelationId, row->objid);
 			else if (row->classid == RelationRelationId && row->objsubid != 0)
-				add(&types, TypeRelationId, get_rel_type_id(row->objid));
+				add_object(&types, TypeRelationId, get_rel_type_id(row->objid));
 		}
 	}
-	list_free_deep(finish(&types));
+	list_free_deep(finish_set(&types));
 	return rows;
 }
 
@@ -189,9 +189,9 @@ raft_session_bound_objects(void)
 	int			n_temporary;
 
 	foreach_oid(schema, raft_temporary_schemas())
-		add(&found, NamespaceRelationId, schema);
+		add_object(&found, NamespaceRelationId, schema);
 	add_dependents(&found, true);
 	n_temporary = list_length(found.objects);
 	add_dependents(&found, false);
-	return list_delete_first_n(finish(&found), n_temporary);
+	return list_delete_first_n(finish_set(&found), n_temporary);
 }

@@ -558,7 +558,7 @@ execute_config(RaftNode *node, RaftIndex index)
 /* --- stepping --- */
 
 static void
-execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
+execute_action(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 {
 	switch (action->type)
 	{
@@ -617,7 +617,7 @@ raft_node_step(RaftNode *node, RaftEvent *event)
 	event->now = node->now;
 	actions = raft_step(node->core, event);
 	for (uint32 i = 0; i < actions->n; i++)
-		execute(node, event, &actions->item[i]);
+		execute_action(node, event, &actions->item[i]);
 	node->deadline = actions->deadline;
 }
 

@@ -424,7 +424,7 @@ publish_reason(RaftNode *node, const char *reason)
  * WITHOUT_ROLES stays published for the time of the recovery.
  */
 static void
-check(RaftNode *node, RaftAvailability *state)
+check_availability(RaftNode *node, RaftAvailability *state)
 {
 	const char *published = node->status.unavailable;
 	const char *trouble;
@@ -458,7 +458,7 @@ raft_node_is_unavailable(RaftNode *node)
 	{
 		state->check_at = node->now + CHECK_MS * 1000;
 		state->checks++;
-		check(node, state);
+		check_availability(node, state);
 	}
 	if (node->role == RAFT_LEADER)
 		return state->failed >= LEADER_DELAY || refuses_logins(state);

@@ -49,7 +49,7 @@ static uint64 appended = 0;		/* bytes that this process has appended as the lead
  * first chunk.
  */
 static bool
-exceeds(RaftNode *node, const OpenTransaction *open, int share)
+exceeds_share(RaftNode *node, const OpenTransaction *open, int share)
 {
 	return appended - open->position > raft_log_capacity(node->writer) / share;
 }
@@ -95,7 +95,7 @@ raft_node_admit_chunks(RaftNode *node, const RaftTaken *taken)
 	bool		is_listed = first == open->first;
 
 	if (taken->kind == RAFT_ENTRY_CHUNK && first != 0)
-		return is_listed && (taken->size > RAFT_CHUNK_HEAD || !exceeds(node, open, COMMIT_SHARE));
+		return is_listed && (taken->size > RAFT_CHUNK_HEAD || !exceeds_share(node, open, COMMIT_SHARE));
 	open->first = 0;			/* forget the session's chunks: their transaction commits now, or a
 								 * new one has begun */
 	return is_listed || first == 0;
@@ -113,7 +113,7 @@ raft_node_release_chunks(RaftNode *node)
 		return;
 	for (OpenTransaction *open = transactions; open < transactions + MaxBackends; open++)
 	{
-		if (open->first == 0 || exceeds(node, open, OPEN_SHARE) ||
+		if (open->first == 0 || exceeds_share(node, open, OPEN_SHARE) ||
 			raft_node_quorum_stays_full(node))
 			open->first = 0;
 		else if (oldest == 0 || open->first < oldest)

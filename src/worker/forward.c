@@ -18,7 +18,7 @@
  * in one message.
  */
 static void
-forward(RaftNode *node, int first, int n)
+forward_entries(RaftNode *node, int first, int n)
 {
 	RaftEvent	event = {.type = RAFT_EVENT_FORWARD};
 
@@ -60,14 +60,14 @@ raft_node_forward(RaftNode *node, int n)
 		}
 		if (end > first && bytes + size > RAFT_MAX_BATCH_BYTES)
 		{
-			forward(node, first, end - first);
+			forward_entries(node, first, end - first);
 			first = end;
 			bytes = 0;
 		}
 		raft_node_make_entry(node, taken, &node->proposed[end++]);
 		bytes += size;
 	}
-	forward(node, first, end - first);
+	forward_entries(node, first, end - first);
 	return kept;
 }
 

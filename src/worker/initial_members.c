@@ -202,7 +202,7 @@ ask_initial_members(const RaftNodeRow *row, bool is_new, InitialMembers *initial
 
 /* Returns the position in initial_members->members of the first member in this state; -1 = none. */
 static int
-find(const InitialMembers *initial_members, State state)
+find_in_state(const InitialMembers *initial_members, State state)
 {
 	for (int i = 0; i < initial_members->n; i++)
 	{
@@ -221,7 +221,7 @@ static char *
 find_conflict(const InitialMembers *initial_members)
 {
 	int			data = initial_members->states[initial_members->self] == INITIAL_MEMBER_DATA ? initial_members->self :
-		find(initial_members, INITIAL_MEMBER_DATA);
+		find_in_state(initial_members, INITIAL_MEMBER_DATA);
 
 	for (int i = 0; data >= 0 && i < initial_members->n; i++)
 	{
@@ -261,7 +261,7 @@ raft_initial_members_check(const RaftNodeRow *row)
 static char *
 find_awaited(const InitialMembers *initial_members)
 {
-	int			source = Max(find(initial_members, INITIAL_MEMBER_DATA), 0);
+	int			source = Max(find_in_state(initial_members, INITIAL_MEMBER_DATA), 0);
 	StringInfoData text;
 
 	initStringInfo(&text);
@@ -287,7 +287,7 @@ find_awaited(const InitialMembers *initial_members)
 static void
 check_not_formed(const InitialMembers *initial_members)
 {
-	if (find(initial_members, INITIAL_MEMBER_FORMED) >= 0)
+	if (find_in_state(initial_members, INITIAL_MEMBER_FORMED) >= 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("the Raft group was formed with another log of node \"%s\"",
@@ -300,7 +300,7 @@ check_not_formed(const InitialMembers *initial_members)
  * error in shared memory.  Also logs them, at a limited rate.
  */
 static void
-report(RaftGroup *group, const char *text, const char *hint)
+report_wait(RaftGroup *group, const char *text, const char *hint)
 {
 	static RaftLogThrottle throttle;
 
@@ -314,22 +314,22 @@ report(RaftGroup *group, const char *text, const char *hint)
  * this node itself.  If that is not known yet, reports why and returns -1.
  */
 static int
-decide(RaftGroup *group, const InitialMembers *initial_members)
+choose_source(RaftGroup *group, const InitialMembers *initial_members)
 {
-	int			ready = find(initial_members, INITIAL_MEMBER_SOURCE);
+	int			ready = find_in_state(initial_members, INITIAL_MEMBER_SOURCE);
 	char	   *reason;
 
 	check_not_formed(initial_members);
 	if ((reason = find_conflict(initial_members)) != NULL)
 	{
-		report(group, psprintf("the group cannot be formed: %s", reason), SEVERAL_HINT);
+		report_wait(group, psprintf("the group cannot be formed: %s", reason), SEVERAL_HINT);
 		return -1;
 	}
-	if (ready >= 0 || (ready = find(initial_members, INITIAL_MEMBER_COPY)) >= 0)
+	if (ready >= 0 || (ready = find_in_state(initial_members, INITIAL_MEMBER_COPY)) >= 0)
 		return ready;
 	if ((reason = find_awaited(initial_members)) == NULL)
 		return initial_members->self;
-	report(group, psprintf("the group is being formed: %s", reason),
+	report_wait(group, psprintf("the group is being formed: %s", reason),
 		   "All members have to be running and reachable once, with the same members and major version of PostgreSQL.");
 	return -1;
 }
@@ -371,7 +371,7 @@ raft_initial_members_await(RaftGroup *group, bool *is_source)
 		MemoryContextSwitchTo(round);
 		MemoryContextReset(round);
 		ask_initial_members(&row, delay_ms == 0, &initial_members);
-		if ((chosen = decide(group, &initial_members)) >= 0)
+		if ((chosen = choose_source(group, &initial_members)) >= 0)
 			break;
 		delay_ms = Min(Max(delay_ms * 2, FIRST_DELAY_MS), LONGEST_DELAY_MS);
 		await_news(group, seen, delay_ms);

@@ -68,7 +68,7 @@ raft_node_history_bytes(RaftNode *node)
 
 /* Returns the bytes of the log that ordinary proposals must leave free. */
 static uint64
-reserve(RaftNode *node)
+reserve_bytes(RaftNode *node)
 {
 	if (raft_injected("no_reserve"))
 		return 0;
@@ -87,7 +87,7 @@ room_above(RaftNode *node, uint64 keep)
 uint64
 raft_node_own_room(RaftNode *node)
 {
-	return room_above(node, reserve(node));
+	return room_above(node, reserve_bytes(node));
 }
 
 /*
@@ -111,7 +111,7 @@ quorum_room(RaftNode *node)
 {
 	uint64		room = raft_core_quorum_room(node->core, node->oldest_chunk == 0);
 
-	return room - Min(room, Min(reserve(node), MIN_RESERVE_BYTES) / 2);
+	return room - Min(room, Min(reserve_bytes(node), MIN_RESERVE_BYTES) / 2);
 }
 
 uint64
@@ -241,7 +241,7 @@ raft_node_watch_quorum_room(RaftNode *node)
 uint64
 raft_node_receive_room(RaftNode *node)
 {
-	return room_above(node, reserve(node) / 2);
+	return room_above(node, reserve_bytes(node) / 2);
 }
 
 bool
@@ -259,7 +259,7 @@ raft_node_may_campaign(RaftNode *node)
 
 /* Returns the last entry that this node does not need any more, and that every member has. */
 static RaftIndex
-droppable(const RaftStatus *status)
+last_droppable(const RaftStatus *status)
 {
 	return Min(status->floor, status->applied);
 }
@@ -286,7 +286,7 @@ is_catching_up(RaftNode *node, const RaftStatus *status)
 
 /* Drops the entries up to and including index "upto", in the core and in the log. */
 static void
-drop(RaftNode *node, RaftIndex upto)
+drop_entries(RaftNode *node, RaftIndex upto)
 {
 	RaftEvent	event = {.type = RAFT_EVENT_COMPACTED};
 
@@ -336,7 +336,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
 						(unsigned long long) status->first, (unsigned long long) upto),
 				 errdetail("It will take a snapshot from another member."),
 				 errhint("A member can be away for longer if \"raft_pg.max_log_size\" and the disk are larger.")));
-	drop(node, upto);
+	drop_entries(node, upto);
 }
 
 /*
@@ -345,7 +345,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status)
  * end.
  */
 static void
-compact(RaftNode *node)
+compact_log(RaftNode *node)
 {
 	const RaftStatus *status = &node->published;	/* the core's status as of the previous
 													 * iteration, or newer */
@@ -353,7 +353,7 @@ compact(RaftNode *node)
 	uint64		history = raft_log_is_shrinking(node->writer) ? 0 : raft_node_history_bytes(node);
 	uint64		used = raft_log_used(node->writer);
 	uint64		excess = used - Min(used, history);
-	RaftIndex	limit = droppable(status);
+	RaftIndex	limit = last_droppable(status);
 
 	if (excess == 0 && !raft_node_has_many_terms(node))
 		return;
@@ -373,10 +373,10 @@ compact(RaftNode *node)
 	if (limit >= node->goal)
 	{
 		(void) raft_log_throttle_end(&laggards);
-		drop(node, Min(limit, raft_log_index_to_free(node->reader, Max(excess, step))));
+		drop_entries(node, Min(limit, raft_log_index_to_free(node->reader, Max(excess, step))));
 	}
 	else if (raft_node_log_is_full(node) || excess == 0)
-		drop(node, limit);
+		drop_entries(node, limit);
 	else
 		give_up_laggards(node, status);
 }
@@ -384,7 +384,7 @@ compact(RaftNode *node)
 void
 raft_node_make_room(RaftNode *node)
 {
-	compact(node);
+	compact_log(node);
 	switch (raft_log_adjust_size(node->writer))
 	{
 		case RAFT_LOG_NEEDS_NOTHING:
@@ -407,8 +407,8 @@ drop_all(RaftNode *node)
 	RaftStatus	status;
 
 	raft_core_status(node->core, &status);
-	if (droppable(&status) >= status.first)
-		drop(node, droppable(&status));
+	if (last_droppable(&status) >= status.first)
+		drop_entries(node, last_droppable(&status));
 }
 
 void

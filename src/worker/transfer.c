@@ -322,7 +322,7 @@ find_planned(RaftNode *node)
  * session then checks which node leads.
  */
 static void
-answer(RaftNode *node, uint32 wanted)
+answer_transfer_request(RaftNode *node, uint32 wanted)
 {
 	raft_transfer_end(node->group, wanted);
 	node->state_changed = true;
@@ -445,7 +445,7 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
  * batch job that commits in every drain would prevent the transfer.
  */
 static bool
-drain(RaftNode *node, const RaftPeerStatus *peer)
+drain_clients(RaftNode *node, const RaftPeerStatus *peer)
 {
 	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 
@@ -486,7 +486,7 @@ drain(RaftNode *node, const RaftPeerStatus *peer)
  * publishes for them how far it has come.
  */
 static void
-advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
+advance_transfer(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 {
 	const RaftPeerStatus *peer = raft_group_find_peer(&node->status, id);
 	uint64		server = node->role != RAFT_LEADER || peer == NULL || is_behind(node, peer) ? 0 :
@@ -498,7 +498,7 @@ advance(RaftNode *node, RaftNodeId id, RaftReadiness permitted)
 		 is_urgent(node, node->published.planned));
 	if (server == 0 || permitted < RAFT_MAY_DRAIN)
 		end_drain(node);
-	else if (drain(node, peer))
+	else if (drain_clients(node, peer))
 		readiness = RAFT_MAY_TRANSFER;
 	node->state_changed |= server != node->status.destination || readiness != node->status.readiness;
 	node->status.destination = server;
@@ -551,7 +551,7 @@ raft_node_transfer_leadership(RaftNode *node)
 	if ((wanted == 0 && followed == 0 && node->published.planned == 0) || node->interim_until != 0)
 		node->transfer_goal = node->hold_time = 0;
 	else if (wanted != 0 && node->role != RAFT_LEADER)
-		answer(node, wanted);
+		answer_transfer_request(node, wanted);
 	else if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
 		node->transfer_goal = raft_group_visible(node->group);
 	watch_builds(node, node->role == RAFT_LEADER && node->interim_until == 0 &&
@@ -564,14 +564,14 @@ raft_node_transfer_leadership(RaftNode *node)
 	if (node->interim_until != 0)
 		continue_interim(node, main_group, followed);
 	else if (!is_urgent(node, node->published.planned) && (id = find_successor(node, followed)) != 0)
-		advance(node, id, permitted);
+		advance_transfer(node, id, permitted);
 	else
 	{
 		if ((id = find_successor(node, wanted)) != 0 || (id = find_planned(node)) != 0)
 			permitted = raft_others_readiness(node->group, raft_server_of(&node->status, id),
 											  wanted != RAFT_ANY_SUCCESSOR && raft_node_is_voter(node),
 											  NULL);
-		advance(node, id, permitted);
+		advance_transfer(node, id, permitted);
 	}
 }
 
@@ -592,7 +592,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 				 errdetail("Node \"%s\" did not take over within the election timeout.",
 						   raft_node_member_name(node, node->successor))));
 		if (wanted == RAFT_ANY_SUCCESSOR || wanted == node->successor)
-			answer(node, wanted);
+			answer_transfer_request(node, wanted);
 		end_drain(node);
 		node->follow_until = 0;
 	}

@@ -134,7 +134,7 @@ count_acceptable(const RaftCore *core, const RaftEntry *entries, uint32_t n_entr
 
 /* Appends a received entry to our log. If it is a configuration, that is active from now on. */
 static void
-take(RaftCore *core, const RaftEntry *entry)
+append_entry(RaftCore *core, const RaftEntry *entry)
 {
 	RaftConfig	config;
 	bool		decodes;
@@ -175,7 +175,7 @@ store_entries(RaftCore *core, const RaftMessage *message, uint32_t skip)
 	core->blocked = taken < n;
 	n = taken;
 	for (uint32_t i = 0; i < n; i++)
-		take(core, &message->entries[skip + i]);
+		append_entry(core, &message->entries[skip + i]);
 	if (n > 0 || truncate_from != 0)
 	{
 		RaftOp		op = writes_start(core, truncate_from,

@@ -38,7 +38,7 @@ is_legal(const RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
  * could succeed if answers took longer than a timeout.
  */
 static void
-campaign(RaftCore *core, RaftRole from)
+reset_grants(RaftCore *core, RaftRole from)
 {
 	core->campaign_refused = false;
 	if (core->role == RAFT_PRECANDIDATE)
@@ -98,7 +98,7 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 	if (leader != 0)
 		core->needed = false;
 
-	campaign(core, from);
+	reset_grants(core, from);
 	if (role != RAFT_LEADER)
 	{
 		core->n_progress = 0;

@@ -34,7 +34,7 @@ random_range(const RaftCore *core)
  *
  * Only a message of the current leader, granting a vote, and starting an election restart
  * the timer.  If anything else did, a node that cannot win could hold up those that can.
- * yield() and retry_early() move the deadline a little: for another candidate that may win now,
+ * yield_to_candidate() and retry_early() move the deadline a little: for another candidate that may win now,
  * and after a refused campaign.
  */
 void
@@ -277,7 +277,7 @@ election_leader_unreachable(RaftCore *core)
  * would split the votes, and both would wait for a whole timeout.
  */
 static void
-yield(RaftCore *core)
+yield_to_candidate(RaftCore *core)
 {
 	core->election_deadline = raft_max(core->election_deadline,
 									   core->now + core->settings.heartbeat_interval);
@@ -324,7 +324,7 @@ election_receive_prevote(RaftCore *core, const RaftMessage *message)
 	if (free_to_vote && !granted)
 		stop_deferring(core);
 	if (granted)
-		yield(core);
+		yield_to_candidate(core);
 	reply_vote(core, message, RAFT_MSG_PREVOTE_REPLY, granted);
 }
 

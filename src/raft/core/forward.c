@@ -78,7 +78,7 @@ is_among(const uint64_t *serials, uint64_t serial)
 }
 
 static void
-add(uint64_t *serials, const RaftMessage *message)
+add_serials(uint64_t *serials, const RaftMessage *message)
 {
 	for (uint32_t i = 0; i < message->n_entries; i++)
 	{
@@ -93,7 +93,7 @@ add(uint64_t *serials, const RaftMessage *message)
  * of the bitmaps, forgetting the oldest numbers, as in RFC 6479.
  */
 static void
-reach(RaftWindow *window, uint64_t serial)
+advance_window(RaftWindow *window, uint64_t serial)
 {
 	uint64_t	word = window->newest / 64;
 
@@ -108,7 +108,7 @@ reach(RaftWindow *window, uint64_t serial)
 }
 
 static void
-refuse(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
+send_refusal(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
 {
 	RaftMessage message = {
 		.type = RAFT_MSG_FORWARD_REFUSED,.to = forward->from,.round = forward->round,
@@ -125,8 +125,8 @@ refuse(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
 static void
 refuse_finally(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
-	add(window->refused, message);
-	refuse(core, message, RAFT_REFUSED_FULL);
+	add_serials(window->refused, message);
+	send_refusal(core, message, RAFT_REFUSED_FULL);
 }
 
 typedef enum Known
@@ -139,12 +139,12 @@ typedef enum Known
 
 /* Returns whether we have seen any entry of this forwarding message before, and what we did with it. */
 static Known
-look_up(RaftWindow *window, const RaftMessage *message)
+look_up_serials(RaftWindow *window, const RaftMessage *message)
 {
 	Known		known = NEW;
 
 	for (uint32_t i = 0; i < message->n_entries; i++)
-		reach(window, message->entries[i].origin.serial);
+		advance_window(window, message->entries[i].origin.serial);
 	for (uint32_t i = 0; i < message->n_entries; i++)
 	{
 		uint64_t	serial = message->entries[i].origin.serial;
@@ -161,21 +161,21 @@ look_up(RaftWindow *window, const RaftMessage *message)
 
 /* Appends the entries that a member has forwarded, all or none, unless we have seen any of them before. */
 static void
-take(RaftCore *core, RaftWindow *window, const RaftMessage *message)
+take_forwarded(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
-	Known		known = look_up(window, message);
+	Known		known = look_up_serials(window, message);
 	bool		fits = encoded_size(message->entries, message->n_entries) <=
 		core->event->u.receive.room;
 
 	if (known == PLACED)
 		return;					/* a duplicate, or the host will resend the others without it */
 	if (known == FORGOTTEN)
-		refuse(core, message, RAFT_REFUSED_LATE);
+		send_refusal(core, message, RAFT_REFUSED_LATE);
 	else if (known == REFUSED || !fits)
 		refuse_finally(core, window, message);
 	else
 	{
-		add(window->placed, message);
+		add_serials(window->placed, message);
 		replication_place(core, message->n_entries);
 	}
 }
@@ -188,14 +188,14 @@ forward_receive(RaftCore *core, const RaftMessage *message)
 
 	raft_assert(core, message->term == core->term);
 	if (core->role != RAFT_LEADER)
-		refuse(core, message, RAFT_REFUSED_NOT_LEADER);
+		send_refusal(core, message, RAFT_REFUSED_NOT_LEADER);
 	else if (progress == NULL || progress->flags == 0)
-		refuse(core, message, RAFT_REFUSED_STRANGER);
+		send_refusal(core, message, RAFT_REFUSED_STRANGER);
 	else if (core->successor != 0 || witness_is_self(core))
-		refuse(core, message, RAFT_REFUSED_TRANSFER);
+		send_refusal(core, message, RAFT_REFUSED_TRANSFER);
 	else
 	{
 		batching_note_client(core, progress);
-		take(core, &progress->forwarded, message);
+		take_forwarded(core, &progress->forwarded, message);
 	}
 }

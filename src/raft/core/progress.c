@@ -45,7 +45,7 @@ progress_of(const RaftCore *core, RaftNodeId id)
  * proposals that it has forwarded, because it can resend those messages.
  */
 static void
-begin(RaftCore *core, RaftProgress *progress, const RaftMember *member)
+reset_progress(RaftCore *core, RaftProgress *progress, const RaftMember *member)
 {
 	RaftWindow	forwarded = progress->forwarded;
 
@@ -59,14 +59,14 @@ begin(RaftCore *core, RaftProgress *progress, const RaftMember *member)
 
 /* Adds a new member.  Its id is higher than all others, so ids ascend as in a configuration. */
 static void
-add(RaftCore *core, const RaftMember *member)
+add_progress(RaftCore *core, const RaftMember *member)
 {
 	uint32_t	at = core->n_progress++;
 
 	raft_assert(core, core->n_progress <= RAFT_MAX_MEMBERS);
 	raft_assert(core, at == 0 || core->progress[at - 1].id < member->id);
 	core->progress[at].forwarded = (RaftWindow) {0};
-	begin(core, &core->progress[at], member);
+	reset_progress(core, &core->progress[at], member);
 }
 
 /*
@@ -94,7 +94,7 @@ progress_configure(RaftCore *core)
 			room--;
 		}
 		else if (core->progress[kept].lost || core->progress[kept].flags == 0)
-			begin(core, &core->progress[kept], member);
+			reset_progress(core, &core->progress[kept], member);
 		else
 			core->progress[kept].flags = member->flags;
 		kept++;
@@ -103,7 +103,7 @@ progress_configure(RaftCore *core)
 	for (uint32_t i = 0; i < config->n_members; i++)
 		if (config->members[i].id != core->self &&
 			progress_find(core, config->members[i].id) == NULL)
-			add(core, &config->members[i]);
+			add_progress(core, &config->members[i]);
 }
 
 /* Switches to PROBE, continuing at "next".  Rejections of earlier appends are stale. */

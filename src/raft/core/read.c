@@ -69,7 +69,7 @@ read_receive_index(RaftCore *core, const RaftMessage *message)
 /* --- the leader --- */
 
 static void
-answer(RaftCore *core, RaftNodeId to, uint64_t context, RaftIndex index)
+answer_reads(RaftCore *core, RaftNodeId to, uint64_t context, RaftIndex index)
 {
 	RaftMessage message = {
 		.type = RAFT_MSG_READ_INDEX,.to = to,.round = context,.read_index = {.index = index}
@@ -88,7 +88,7 @@ read_receive(RaftCore *core, const RaftMessage *message)
 	RaftProgress *progress = progress_find(core, message->from);
 
 	if (!may_answer(core) || progress == NULL || progress->flags == 0)
-		answer(core, message->from, message->round, 0);
+		answer_reads(core, message->from, message->round, 0);
 	else
 	{
 		batching_note_client(core, progress);
@@ -149,7 +149,7 @@ static void
 answer_round(RaftCore *core, RaftNodeId id, RaftReads *reads)
 {
 	if (reads->asked != 0)
-		answer(core, id, reads->asked, core->read_index);
+		answer_reads(core, id, reads->asked, core->read_index);
 	reads->asked = 0;
 }
 

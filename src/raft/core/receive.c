@@ -13,7 +13,7 @@ typedef void (*Handler) (RaftCore *core, const RaftMessage *message);
 
 /* Ignores a message of an older term that answers an outdated request, or only reports its sender's term. */
 static void
-ignore(RaftCore *core, const RaftMessage *message)
+ignore_message(RaftCore *core, const RaftMessage *message)
 {
 	(void) core;
 	(void) message;
@@ -75,22 +75,22 @@ static const struct
 	Handler		current;		/* for a message of our term, or of one that we have just entered */
 	bool		(*newer) (RaftCore *core, const RaftMessage *message);
 }			rows[RAFT_MSG_TYPE_MAX + 1] = {
-	[0] = {ignore, ignore, enter_term}, /* unknown type */
+	[0] = {ignore_message, ignore_message, enter_term}, /* unknown type */
 	[RAFT_MSG_PREVOTE] = {election_receive_prevote, election_receive_prevote, keep_term},
 	[RAFT_MSG_PREVOTE_REPLY] = {election_receive_prevote_reply, election_receive_prevote_reply,
 	enter_term},
 	[RAFT_MSG_VOTE] = {tell_term, election_receive_vote, enter_term_unless_led},
-	[RAFT_MSG_VOTE_REPLY] = {ignore, election_receive_vote_reply, enter_term},
+	[RAFT_MSG_VOTE_REPLY] = {ignore_message, election_receive_vote_reply, enter_term},
 	[RAFT_MSG_APPEND] = {tell_term, append_receive, follow_leader},
-	[RAFT_MSG_ACCEPTED] = {ignore, replication_receive_accepted, enter_term},
-	[RAFT_MSG_REJECTED] = {ignore, replication_receive_rejected, enter_term},
-	[RAFT_MSG_NEWER_TERM] = {ignore, ignore, enter_term},
+	[RAFT_MSG_ACCEPTED] = {ignore_message, replication_receive_accepted, enter_term},
+	[RAFT_MSG_REJECTED] = {ignore_message, replication_receive_rejected, enter_term},
+	[RAFT_MSG_NEWER_TERM] = {ignore_message, ignore_message, enter_term},
 	[RAFT_MSG_TRANSFER] = {tell_term, transfer_receive, follow_leader},
 	[RAFT_MSG_READ] = {tell_term, read_receive, enter_term},
-	[RAFT_MSG_READ_INDEX] = {ignore, read_receive_index, enter_term},
+	[RAFT_MSG_READ_INDEX] = {ignore_message, read_receive_index, enter_term},
 	/* an entry that was forwarded in an older term may have been placed then */
 	[RAFT_MSG_FORWARD] = {tell_term, forward_receive, enter_term},
-	[RAFT_MSG_FORWARD_REFUSED] = {ignore, forward_receive_refused, enter_term}
+	[RAFT_MSG_FORWARD_REFUSED] = {ignore_message, forward_receive_refused, enter_term}
 };
 
 void

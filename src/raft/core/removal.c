@@ -42,7 +42,7 @@ removal_sent(const RaftCore *core, RaftProgress *progress)
 }
 
 static void
-end(RaftCore *core, RaftProgress *progress)
+forget_peer(RaftCore *core, RaftProgress *progress)
 {
 	core->n_progress--;
 	for (; progress < &core->progress[core->n_progress]; progress++)
@@ -58,7 +58,7 @@ removal_answered(RaftCore *core, RaftProgress *progress, uint64_t round)
 {
 	if (progress->flags == 0 && progress->removal.round != 0 && round >= progress->removal.round &&
 		progress->match >= progress->removal.config)
-		end(core, progress);
+		forget_peer(core, progress);
 }
 
 void
@@ -66,7 +66,7 @@ removal_end_late_ones(RaftCore *core)
 {
 	for (uint32_t i = core->n_progress; i > 0; i--)
 		if (core->progress[i - 1].flags == 0 && core->now >= core->progress[i - 1].removal.until)
-			end(core, &core->progress[i - 1]);
+			forget_peer(core, &core->progress[i - 1]);
 }
 
 /* Returns true if every removed member knows of its removal, or did not answer in time. */

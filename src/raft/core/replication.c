@@ -105,7 +105,7 @@ next_batch(RaftCore *core, const RaftProgress *progress, uint32_t *bytes)
 
 /* Sends entries that the peer does not have, as far as its window and its room allow. */
 static void
-replicate(RaftCore *core, RaftProgress *progress)
+replicate_to_peer(RaftCore *core, RaftProgress *progress)
 {
 	uint32_t	bytes = 0;
 	uint32_t	sent = 0;
@@ -159,7 +159,7 @@ void
 replication_send_entries(RaftCore *core)
 {
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		replicate(core, &core->progress[i]);
+		replicate_to_peer(core, &core->progress[i]);
 }
 
 /*
@@ -238,7 +238,7 @@ replication_place(RaftCore *core, uint32_t n_entries)
 
 /* Appends the entries of a proposal. */
 static void
-place(RaftCore *core)
+place_proposal(RaftCore *core)
 {
 	uint32_t	n = core->event->u.propose.n_entries;
 	RaftAction *action;
@@ -269,7 +269,7 @@ propose_config(RaftCore *core)
 		replication_refuse(core, RAFT_REFUSED_CONFIG_EARLY);
 		return;
 	}
-	place(core);
+	place_proposal(core);
 	config.index = core->step_first;
 	membership_add(core, &config);
 	progress_configure(core);
@@ -303,7 +303,7 @@ replication_propose(RaftCore *core)
 	}
 	for (uint32_t i = 1; i < n; i++)
 		raft_assert(core, core->event->u.propose.entries[i].kind != RAFT_ENTRY_CONFIG);
-	place(core);
+	place_proposal(core);
 	replication_send_entries(core);
 }
 
@@ -381,7 +381,7 @@ advance_commit(RaftCore *core)
  * entries.
  */
 static void
-lose(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
+mark_peer_lost(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 {
 	RaftAction *action = raft_add_action(core, RAFT_ACTION_PEER_LOST);
 
@@ -409,7 +409,7 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 		return;
 	if (previous <= progress->confirmed)
 	{
-		lose(core, progress, message);
+		mark_peer_lost(core, progress, message);
 		return;
 	}
 	/* if "previous" has been confirmed since the request, ask about it once more */
@@ -427,7 +427,7 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 
 /* Returns the progress of a peer that has answered an append of this term; NULL = ignore it. */
 static RaftProgress *
-hear(RaftCore *core, const RaftMessage *answer, uint64_t room)
+note_answer(RaftCore *core, const RaftMessage *answer, uint64_t room)
 {
 	RaftProgress *progress = progress_find(core, answer->from);
 
@@ -471,7 +471,7 @@ replication_receive_accepted(RaftCore *core, const RaftMessage *message)
 	/* it cannot have entries that do not exist */
 	if (received > core->trail.last)
 		return;
-	progress = hear(core, message, message->accepted.room);
+	progress = note_answer(core, message, message->accepted.room);
 	if (progress == NULL)
 		return;
 	progress->priority = message->accepted.priority;
@@ -479,19 +479,19 @@ replication_receive_accepted(RaftCore *core, const RaftMessage *message)
 	progress->health = message->accepted.health;
 	progress->unreached = message->accepted.unreached;
 	accept_append(core, progress, message->round, match, received);
-	replicate(core, progress);
+	replicate_to_peer(core, progress);
 	removal_answered(core, progress, message->round);
 }
 
 void
 replication_receive_rejected(RaftCore *core, const RaftMessage *message)
 {
-	RaftProgress *progress = hear(core, message, message->rejected.room);
+	RaftProgress *progress = note_answer(core, message, message->rejected.room);
 
 	if (progress == NULL)
 		return;
 	back_up(core, progress, message);
-	replicate(core, progress);
+	replicate_to_peer(core, progress);
 }
 
 /* Called after a write has become durable on our own disk. */
@@ -574,7 +574,7 @@ replication_tick(RaftCore *core)
 		if ((notice || core->now >= heartbeat_at(core, progress)) && !transfer_tell(core, progress))
 			send_heartbeat(core, progress);
 		if (progress->more)
-			replicate(core, progress);
+			replicate_to_peer(core, progress);
 	}
 	if (core->now >= core->notice_deadline)
 		core->notice_deadline = RAFT_NEVER;

@@ -81,7 +81,7 @@ find_successor(const RaftCore *core, RaftHealth health)
  * For a peer with an urgent priority, we wait only long enough for news that might change it to reach us.
  */
 static RaftTime
-probation(const RaftCore *core, const RaftProgress *progress)
+probation_time(const RaftCore *core, const RaftProgress *progress)
 {
 	RaftTime	timeout = core->settings.election_timeout <<
 		raft_min(progress->failures, MAX_DOUBLED);
@@ -99,7 +99,7 @@ probation(const RaftCore *core, const RaftProgress *progress)
 
 /*
  * Returns true if this peer should lead instead of us now: it is preferred for its health or priority, has been so
- * for the time of probation(), and is ready.
+ * for the time of probation_time(), and is ready.
  */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
@@ -114,7 +114,7 @@ is_due(const RaftCore *core, RaftProgress *progress)
 	else if (progress->fit_since == 0)
 		progress->fit_since = core->now;
 	return progress->fit_since != 0 && health_is_ready(core, progress) &&
-		core->now >= progress->fit_since + probation(core, progress);
+		core->now >= progress->fit_since + probation_time(core, progress);
 }
 
 /* Returns the peer that should lead instead of us; NULL if there is none. */
@@ -168,7 +168,7 @@ transfer_begin(RaftCore *core, RaftNodeId to)
 }
 
 static void
-invite(RaftCore *core, RaftNodeId to, bool resigned)
+invite_successor(RaftCore *core, RaftNodeId to, bool resigned)
 {
 	RaftMessage message = {
 		.type = RAFT_MSG_TRANSFER,.to = to,.round = ++core->round,
@@ -199,7 +199,7 @@ transfer_resign(RaftCore *core)
 	if (best != NULL)
 	{
 		transfer_choose(core, best->id);
-		invite(core, best->id, true);
+		invite_successor(core, best->id, true);
 	}
 	convert_to(core, RAFT_FOLLOWER, core->term, 0);
 }
@@ -215,7 +215,7 @@ transfer_tell(RaftCore *core, RaftProgress *progress)
 		return false;
 	progress->sent = core->now;
 	core->successor_told = true;
-	invite(core, progress->id, false);
+	invite_successor(core, progress->id, false);
 	return true;
 }
 

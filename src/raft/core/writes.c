@@ -37,7 +37,7 @@ raft_written_entry(const RaftCore *core, const RaftEvent *event, const RaftWrite
 
 /* Starts a write, which always contains term and vote. */
 static RaftOp
-start(RaftCore *core, const RaftWrite *what)
+start_write(RaftCore *core, const RaftWrite *what)
 {
 	RaftWrite  *write = &raft_add_action(core, RAFT_ACTION_WRITE)->u.write;
 
@@ -79,7 +79,7 @@ RaftOp
 writes_start(RaftCore *core, RaftIndex truncate_from, RaftWriteSource source,
 			 uint32_t skip, uint32_t n_entries)
 {
-	return start(core, &(RaftWrite) {
+	return start_write(core, &(RaftWrite) {
 		.truncate_from = truncate_from, .source = source, .skip = skip, .n_entries = n_entries
 	});
 }
@@ -97,7 +97,7 @@ writes_begin_again(RaftCore *core)
 		core->pending[i].first = RAFT_NEVER;
 		core->pending[i].last = core->trail.last;
 	}
-	(void) start(core, &(RaftWrite) {.base = core->trail.last});
+	(void) start_write(core, &(RaftWrite) {.base = core->trail.last});
 }
 
 /* Writes term and vote if they have changed and no write contains the change yet. */

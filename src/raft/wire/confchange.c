@@ -32,7 +32,7 @@ raft_members_encode(uint8_t *out, size_t out_size, const RaftMembers *members)
 /* --- requesting a change --- */
 
 static const RaftMemberInfo *
-find(const RaftMemberInfo *members, uint32_t n, RaftNodeId id)
+find_member(const RaftMemberInfo *members, uint32_t n, RaftNodeId id)
 {
 	for (uint32_t i = 0; i < n; i++)
 		if (members[i].id == id)
@@ -98,7 +98,7 @@ check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n
 			return RAFT_CONFCHANGE_LATER;
 	for (uint32_t i = 0; i < n_wanted; i++)
 	{
-		const RaftMemberInfo *member = find(active->item, active->n, wanted[i].id);
+		const RaftMemberInfo *member = find_member(active->item, active->n, wanted[i].id);
 
 		leaders += (wanted[i].flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) ==
 			RAFT_MEMBER_VOTER;
@@ -150,7 +150,7 @@ raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, u
 	for (uint32_t i = 0; i < active->n; i++)
 	{
 		const RaftMemberInfo *is = &active->item[i];
-		const RaftMemberInfo *request = find(wanted, n_wanted, is->id);
+		const RaftMemberInfo *request = find_member(wanted, n_wanted, is->id);
 		RaftMemberInfo member = request != NULL ? *request : *is;
 
 		member.log_id = is->log_id;

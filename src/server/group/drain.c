@@ -155,7 +155,7 @@ awaited_since(RaftGroup *group, int i)
  * no later than the given time.
  */
 static bool
-awaits(RaftGroup *group, int i, RaftTime begun_by)
+awaits_transaction(RaftGroup *group, int i, RaftTime begun_by)
 {
 	RaftTime	since = group == NULL ? 0 : awaited_since(group, i);
 
@@ -169,11 +169,11 @@ others_await(RaftGroup *group, RaftTime begun_by)
 	bool		found = false;
 
 	for (int i = 0; i < MaxBackends && !found; i++)
-		found = backends[i].group != group && awaits(backends[i].group, i, begun_by);
+		found = backends[i].group != group && awaits_transaction(backends[i].group, i, begun_by);
 	foreach_group(other)
 	{
 		for (int i = 0; i < N_PREPARED && !found && other != group && raft_drain_is_running(other); i++)
-			found = awaits(other, MaxBackends + i, begun_by);
+			found = awaits_transaction(other, MaxBackends + i, begun_by);
 	}
 	return found;
 }

@@ -41,7 +41,7 @@ shmem_init(void *memory)
 }
 
 static void
-reset(RaftGroup *group)
+reset_history(RaftGroup *group)
 {
 	for (int i = 0; i < HISTORY_ITEMS; i++)
 		pg_atomic_write_u64(&group->history->places[i].number, 0);
@@ -49,7 +49,7 @@ reset(RaftGroup *group)
 
 const RaftGroupPart raft_history_part = {
 	.pointer = offsetof(RaftGroup, history),.size = sizeof(RaftHistory),.init = shmem_init,
-	.reset = reset
+	.reset = reset_history
 };
 
 void

@@ -399,7 +399,7 @@ check_relabel(const ObjectAddress *object, const char *label)
 
 /* Starts a database's group if its label says so, unless it is in shared memory already. */
 static void
-autostart(Oid database)
+autostart_group(Oid database)
 {
 	char	   *label = get_label(database);
 
@@ -417,9 +417,9 @@ autostart(Oid database)
 void
 raft_autostart_scan(void)
 {
-	autostart(raft_roles_database());
+	autostart_group(raft_roles_database());
 	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
-		autostart(RAFT_FORM(pg_database, tuple)->oid);
+		autostart_group(RAFT_FORM(pg_database, tuple)->oid);
 }
 
 /* --- which group replicates the roles --- */

@@ -62,7 +62,7 @@ raft_page_map_blocks(const RaftPageMap *map)
 
 /* Returns the part of "map" that covers the page numbers from "first" to "end" - 1. */
 static RaftPageMap
-slice(const RaftPageMap *map, uint64 first, uint64 end)
+slice_map(const RaftPageMap *map, uint64 first, uint64 end)
 {
 	RaftPageMap part = {.first_page = first};
 	uint64		page_no = map->first_page;
@@ -123,7 +123,7 @@ largest_free_extent(const RaftPageMap *map, BlockNumber limit)
 RaftPageMap
 raft_page_map_plan(const RaftPageMap *map, uint64 first, uint64 next, BlockNumber limit)
 {
-	RaftPageMap plan = slice(map, first, next);
+	RaftPageMap plan = slice_map(map, first, next);
 
 	if (plan.n_extents > 0)
 	{

@@ -218,7 +218,7 @@ keep_hint(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint6
  * positions that the reader has cached, and then searches the pages.  Returns false if not found.
  */
 static bool
-locate(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint64 *pos)
+locate_record(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint64 *pos)
 {
 	RaftIndex	config_index;
 
@@ -269,7 +269,7 @@ read_pages(RaftLogReader *reader, const RaftLogView *view, RaftIndex first,
 	Size		used = 0;
 	RaftIndex	next;
 
-	if (!locate(reader, view, first, &pos) || pos >= view->tail)
+	if (!locate_record(reader, view, first, &pos) || pos >= view->tail)
 		return 0;
 	limit = first == last ? 0 : Min(max_bytes, view->tail - pos);
 
@@ -489,7 +489,7 @@ raft_log_bytes_from(RaftLogShared *shared, RaftRelFile file, RaftIndex index)
 	RaftLogView view;
 	uint64		pos;
 	bool		found = get_view(reader, &view) && index >= view.first_index &&
-		index <= view.last_index && locate(reader, &view, index, &pos);
+		index <= view.last_index && locate_record(reader, &view, index, &pos);
 
 	raft_log_reader_free(reader);
 	return found ? view.tail - pos : 0;
@@ -524,7 +524,7 @@ raft_log_position(RaftLogReader *reader, RaftIndex index)
 		elog(ERROR, "entry %llu is not in the Raft log", (unsigned long long) index);
 	if (index == view.last_index + 1)
 		return view.tail;
-	if (!locate(reader, &view, index, &pos))
+	if (!locate_record(reader, &view, index, &pos))
 		raft_log_report_damage(index, NULL);
 	return pos;
 }

@@ -139,7 +139,7 @@ ring_of(RaftLogShared *shared)
 
 /* Raises *field to "value".  Returns false, and changes nothing, if it is already that high. */
 static bool
-advance(pg_atomic_uint64 *field, uint64 value)
+advance_field(pg_atomic_uint64 *field, uint64 value)
 {
 	if (pg_atomic_read_u64(field) >= value)
 		return false;
@@ -226,9 +226,9 @@ raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n, const char *r
 	Assert(first == pg_atomic_read_u64(&shared->last_index) + 1);
 
 	if (end > shared->ring_bytes)
-		advance(&shared->bytes_low, end - shared->ring_bytes);
+		advance_field(&shared->bytes_low, end - shared->ring_bytes);
 	if (next >= shared->n_slots)
-		advance(&shared->slots_low, next - shared->n_slots + 1);
+		advance_field(&shared->slots_low, next - shared->n_slots + 1);
 	pg_write_barrier();
 
 	copy_in(shared, pos, records, size);

@@ -102,7 +102,7 @@ close_all(Asking *asking)
  * line, without libpq's trailing newline.
  */
 static void
-failed(Question *question, const char *error)
+fail_question(Question *question, const char *error)
 {
 	char	   *line = pstrdup(error);
 	Size		length = strlen(line);
@@ -160,7 +160,7 @@ failed_to_connect(Question *question)
 	raft_stream_error_of_connection(question->conn, &error);
 	question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
 	question->answer->is_of_other_group = strcmp(error.sqlstate, unpack_sql_state(RAFT_ERRCODE_OTHER_GROUP)) == 0;
-	failed(question, error.reason);
+	fail_question(question, error.reason);
 }
 
 /* Starts to connect to the member's current address, without waiting. */
@@ -175,7 +175,7 @@ connect_member(Asking *asking, Question *question)
 
 	if (error != NULL)
 	{
-		failed(question, error);
+		fail_question(question, error);
 		return;
 	}
 
@@ -209,7 +209,7 @@ find_stream_address(const char *conninfo, RaftAddresses *found)
 
 /* Starts the lookup of the member's host name, or connects at once if none is needed. */
 static void
-begin(Asking *asking, Question *question)
+begin_question(Asking *asking, Question *question)
 {
 	char		host[RAFT_MAX_CONNINFO + 1];
 
@@ -224,7 +224,7 @@ begin(Asking *asking, Question *question)
 
 	if (!raft_lookup_open(&question->lookup, host))
 	{
-		failed(question, psprintf("could not look up host name \"%s\": %m", host));
+		fail_question(question, psprintf("could not look up host name \"%s\": %m", host));
 		return;
 	}
 	question->state = ASK_RESOLVING;
@@ -243,7 +243,7 @@ advance_resolving(Asking *asking, Question *question)
 	if (found->n > 0)
 		connect_member(asking, question);
 	else
-		failed(question, psprintf("could not translate host name to address: %s",
+		fail_question(question, psprintf("could not translate host name to address: %s",
 								  found->error == EAI_SYSTEM ? strerror(found->system_error) :
 								  gai_strerror(found->error)));
 }
@@ -273,7 +273,7 @@ send_query(Question *question)
 		question->logs == NIL || raft_server_has_proved(question->conn, question->logs);
 	if (question->answer->check == RAFT_REQUIRE_MEMBER && !question->answer->is_member)
 	{
-		failed(question, "the server has not proved that it is a member of this Raft group");
+		fail_question(question, "the server has not proved that it is a member of this Raft group");
 		return;
 	}
 	if (question->answer->query == NULL)
@@ -284,7 +284,7 @@ send_query(Question *question)
 	}
 	if (PQsetnonblocking(question->conn, 1) != 0 || !submit_query(question->conn, question->answer))
 	{
-		failed(question, PQerrorMessage(question->conn));
+		fail_question(question, PQerrorMessage(question->conn));
 		return;
 	}
 	question->state = ASK_QUERYING;
@@ -359,7 +359,7 @@ take_result(Question *question)
 		question->answer->sqlstate = error_field(question->result, PG_DIAG_SQLSTATE);
 		question->answer->detail = error_field(question->result, PG_DIAG_MESSAGE_DETAIL);
 		question->answer->hint = error_field(question->result, PG_DIAG_MESSAGE_HINT);
-		failed(question, primary ? primary : PQerrorMessage(question->conn));
+		fail_question(question, primary ? primary : PQerrorMessage(question->conn));
 		return;
 	}
 	keep_rows(question->answer, question->result);
@@ -385,7 +385,7 @@ advance_querying(Question *question)
 		/* The server's last error may have arrived together with the end of the connection. */
 		if (question->result == NULL && !PQisBusy(question->conn))
 			question->result = PQgetResult(question->conn);
-		failed(question, error);
+		fail_question(question, error);
 		return;
 	}
 	question->wants = WL_SOCKET_READABLE | (unsent > 0 ? WL_SOCKET_WRITEABLE : 0);
@@ -400,12 +400,12 @@ advance_querying(Question *question)
 		else if (question->result != NULL)
 			take_result(question);
 		else
-			failed(question, "the server did not answer the query");
+			fail_question(question, "the server did not answer the query");
 	}
 }
 
 static void
-advance(Asking *asking, Question *question)
+advance_question(Asking *asking, Question *question)
 {
 	switch (question->state)
 	{
@@ -472,7 +472,7 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 		if (events[i].events & WL_LATCH_SET)
 			ResetLatch(MyLatch);
 		else
-			advance(asking, events[i].user_data);
+			advance_question(asking, events[i].user_data);
 	}
 	CHECK_FOR_INTERRUPTS();
 	return true;
@@ -488,7 +488,7 @@ time_out(Asking *asking, long waited_ms)
 
 		if (asking->questions[i].state != ASK_DONE &&
 			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->extends_timeout_arg)))
-			failed(&asking->questions[i], psprintf("no answer within %ld ms", waited_ms));
+			fail_question(&asking->questions[i], psprintf("no answer within %ld ms", waited_ms));
 	}
 }
 
@@ -508,7 +508,7 @@ ask_until(Asking *asking, int timeout_ms)
 		else if (question->answer->connection != NULL)
 			continue_querying(question);
 		else
-			begin(asking, question);
+			begin_question(asking, question);
 	}
 	while (wait_once(asking, raft_remaining_ms(deadline), raft_wait_event("RaftAskMembers")))
 	{

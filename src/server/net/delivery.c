@@ -162,7 +162,7 @@ raft_stream_end_session(RaftStream *stream)
  * precedes the first frame.  Returns false if the inbox does not accept it now.
  */
 static bool
-announce(RaftStream *stream)
+announce_arrival(RaftStream *stream)
 {
 	const RaftCaller *caller = &stream->caller;
 	RaftArrival arrival = {.id = caller->intro.id,.log_id = caller->intro.log_id};
@@ -189,7 +189,7 @@ RaftDelivery
 raft_stream_deliver(RaftStream *stream)
 {
 	believe_progress(stream);
-	if (!stream->announced && !announce(stream))
+	if (!stream->announced && !announce_arrival(stream))
 		return RAFT_DELIVERY_STUCK;
 	stream->announced = true;
 

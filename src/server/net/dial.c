@@ -277,7 +277,7 @@ take_refusal(RaftLink *link, RaftTime now)
  * refused, or if sending fails.
  */
 static bool
-introduce(RaftLink *link, RaftTime now)
+send_introduction(RaftLink *link, RaftTime now)
 {
 	RaftIntroduction introduction = link->self->introduction;
 	uint8		bytes[RAFT_MAX_INTRODUCTION];
@@ -361,7 +361,7 @@ advance_calling(RaftLink *link, RaftTime now)
 		take_refusal(link, now);
 		return;
 	}
-	if (!link->introduced && !introduce(link, now))
+	if (!link->introduced && !send_introduction(link, now))
 		return;
 
 	size = PQgetCopyData(link->conn, &data, 1);

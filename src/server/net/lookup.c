@@ -40,7 +40,7 @@ typedef struct Question
 } Question;
 
 static void
-resolve(const char *name, RaftAddresses *addresses)
+resolve_name(const char *name, RaftAddresses *addresses)
 {
 	struct addrinfo hints = {.ai_family = AF_UNSPEC,.ai_socktype = SOCK_STREAM};
 	struct addrinfo *list = NULL;
@@ -69,7 +69,7 @@ lookup_thread(void *arg)
 	RaftAddresses addresses = {0};
 	ssize_t		written;
 
-	resolve(question->name, &addresses);
+	resolve_name(question->name, &addresses);
 	do
 		written = write(question->answer_to, &addresses, sizeof(addresses));
 	while (written < 0 && errno == EINTR);

@@ -164,7 +164,7 @@ running_group(void)
  * if there is nothing.  Exits the process if the connection is closed or broken.
  */
 static bool
-receive(RaftStream *stream)
+receive_bytes(RaftStream *stream)
 {
 	ssize_t		n = raft_client_read_nowait(stream->buffer + stream->end,
 											stream->size - stream->end);
@@ -298,7 +298,7 @@ stream_loop(RaftStream *stream)
 			(void) WaitLatch(MyLatch,
 							 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms < 0 ? 0 : WL_TIMEOUT),
 							 timeout_ms, raft_wait_event("RaftStream"));
-		else if (!receive(stream))
+		else if (!receive_bytes(stream))
 			wait_for_bytes(check_silence(stream, timeout_ms));
 	}
 }
@@ -375,7 +375,7 @@ receive_introduction(RaftStream *stream)
 	{
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
-		if (!receive(stream))
+		if (!receive_bytes(stream))
 		{
 			if (raft_remaining_ms(deadline) == 0)
 				raft_stream_violation(stream,
@@ -511,7 +511,7 @@ read_call(FunctionCallInfo fcinfo, RaftStream *stream)
  * buffer for that node's frames, and receives frames until the stream ends.
  */
 static void
-serve(FunctionCallInfo fcinfo, RaftStream *stream)
+serve_stream(FunctionCallInfo fcinfo, RaftStream *stream)
 {
 	check_context(fcinfo);
 	read_call(fcinfo, stream);
@@ -551,7 +551,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
  * node retries forever.  Likewise if that node has only called too early; it logs that itself.
  */
 pg_noreturn static void
-refuse(const RaftStream *stream)
+refuse_stream(const RaftStream *stream)
 {
 	ErrorData  *error = CopyErrorData();
 	const char *sender = stream->caller.name;
@@ -582,12 +582,12 @@ raft_stream(PG_FUNCTION_ARGS)
 	stream = palloc0(sizeof(RaftStream));
 	PG_TRY();
 	{
-		serve(fcinfo, stream);
+		serve_stream(fcinfo, stream);
 	}
 	PG_CATCH();
 	{
 		MemoryContextSwitchTo(PortalContext);
-		refuse(stream);
+		refuse_stream(stream);
 	}
 	PG_END_TRY();
 

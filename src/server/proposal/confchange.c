@@ -205,7 +205,7 @@ want_other(const RaftMemberInfo *is, RaftMembers *wanted, RaftMemberRequest *req
  * will have.  Raises an error if a member to alter or remove does not exist.
  */
 static void
-want(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
+apply_request(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
 {
 	const RaftMemberInfo *member = find_name(active, request->name);
 
@@ -238,7 +238,7 @@ want(const RaftMembers *active, RaftMembers *wanted, RaftMemberRequest *request)
  * next configuration.
  */
 static RaftConfChange
-compose(const Active *active, RaftMemberRequest *requests, int n, RaftMembers *next)
+compose_config(const Active *active, RaftMemberRequest *requests, int n, RaftMembers *next)
 {
 	RaftMembers wanted;
 	RaftConfChange change;
@@ -246,7 +246,7 @@ compose(const Active *active, RaftMemberRequest *requests, int n, RaftMembers *n
 	/* The requests add to the change that is already under way. */
 	wanted.n = raft_confchange_wanted(&active->members, wanted.item);
 	for (int i = 0; i < n; i++)
-		want(&active->members, &wanted, &requests[i]);
+		apply_request(&active->members, &wanted, &requests[i]);
 	change = raft_confchange_begin(&active->members, wanted.item, wanted.n, next);
 	if (change == RAFT_CONFCHANGE_NO_LEADER)
 		ereport(ERROR,
@@ -331,7 +331,7 @@ report_incomplete(RaftGroup *group, const char *interrupted)
  * leader have changed since.  Raises an error for any other outcome, such as a timeout.
  */
 static bool
-propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime deadline)
+propose_config(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime deadline)
 {
 	uint8	   *data = palloc(RAFT_COMPOSED_HEADER + RAFT_MAX_CONFIG_BYTES);
 	size_t		size =
@@ -372,7 +372,7 @@ raft_change_members(RaftGroup *group, RaftMemberRequest *requests, int n, RaftTi
 		 */
 		raft_require_leader(group, deadline);
 		read_active(group, active);
-		switch (compose(active, requests, n, &next))
+		switch (compose_config(active, requests, n, &next))
 		{
 			case RAFT_CONFCHANGE_NONE:
 				return;
@@ -381,7 +381,7 @@ raft_change_members(RaftGroup *group, RaftMemberRequest *requests, int n, RaftTi
 					report_other_change(group);
 				break;
 			default:
-				if (propose(group, active->version, &next, deadline))
+				if (propose_config(group, active->version, &next, deadline))
 					return;
 		}
 	}
@@ -401,7 +401,7 @@ typedef enum Verdict
  * replaced by another session's change, judging by the active configuration.
  */
 static Verdict
-judge(RaftGroup *group, const RaftMemberRequest *request)
+judge_change(RaftGroup *group, const RaftMemberRequest *request)
 {
 	Active	   *active = palloc(sizeof(Active));
 	Verdict		verdict = CHANGE_WAITS;
@@ -454,7 +454,7 @@ await_verdict(RaftGroup *group, const RaftMemberRequest *request, RaftTime deadl
 	Verdict		verdict;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while ((verdict = judge(group, request)) == CHANGE_WAITS && is_running(group) &&
+	while ((verdict = judge_change(group, request)) == CHANGE_WAITS && is_running(group) &&
 		   raft_remaining_ms(deadline) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();

@@ -377,7 +377,7 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 			break;
 
 		case RAFT_OUTCOME_OUTDATED:
-			/* not reached: propose() in confchange.c handles this outcome by retrying */
+			/* not reached: propose_config() in confchange.c handles this outcome by retrying */
 			elog(ERROR, "a configuration was refused");
 			break;
 

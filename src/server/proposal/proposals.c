@@ -59,7 +59,7 @@ raft_proposals_shmem_init(void *memory)
 
 /* Does the work of raft_proposals_put_to() and its variants: queues a command with this header. */
 static RaftPut
-put(RaftGroup *group, Oid database, const Command *header, const char *data, Size size)
+put_command(RaftGroup *group, Oid database, const Command *header, const char *data, Size size)
 {
 	RaftPut		result = RAFT_PUT_QUEUED;
 	Command    *command;
@@ -92,7 +92,7 @@ RaftPut
 raft_proposals_put_to(RaftGroup *group, Oid database, uint8 kind, const char *data, Size size,
 					  RaftWaitMode mode, uint64 serial)
 {
-	return put(group, database, &(Command) {.serial = serial,.kind = kind,.mode = mode}, data, size);
+	return put_command(group, database, &(Command) {.serial = serial,.kind = kind,.mode = mode}, data, size);
 }
 
 bool
@@ -110,7 +110,7 @@ raft_proposals_put_waiting(RaftGroup *group, uint8 kind, const char *data, Size 
 	Command		header = {.kind = kind,.mode = mode,.padding = padding};
 	RaftPut		result;
 
-	while ((result = put(group, MyDatabaseId, &header, data, size)) == RAFT_PUT_NO_ROOM)
+	while ((result = put_command(group, MyDatabaseId, &header, data, size)) == RAFT_PUT_NO_ROOM)
 		(void) raft_proposals_await_room(group, size, 0);
 	return result == RAFT_PUT_QUEUED;
 }

@@ -194,7 +194,7 @@ is_committed(RaftGroup *group, RaftIndex index, RaftTerm term)
 
 /* Returns the shorter of two timeouts, of which the first may be -1 for none. */
 static long
-shorter(long timeout, long other)
+shorter_timeout(long timeout, long other)
 {
 	return timeout < 0 ? other : Min(timeout, other);
 }
@@ -234,7 +234,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 			resend_at = raft_deadline_in(resend_ms);
 		}
 		if (raft_group_leader(group) != group->node_id || proposal->needs_leader)
-			timeout = shorter(timeout, raft_remaining_ms(resend_at));
+			timeout = shorter_timeout(timeout, raft_remaining_ms(resend_at));
 
 		timeout = raft_waiting_look(timeout, &look_ms);
 		raft_wait_latch(timeout, outcome_wait_event(group));
@@ -345,7 +345,7 @@ propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 
 /* Calls propose_until(), and stops showing this backend as waiting, also after an error. */
 static void
-propose(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
+propose_command(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
 {
 	PG_TRY();
 	{
@@ -366,7 +366,7 @@ raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
 {
 	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms),.database = MyDatabaseId};
 
-	propose(group, &proposal, result);
+	propose_command(group, &proposal, result);
 }
 
 RaftIndex
@@ -376,7 +376,7 @@ raft_propose_committed(RaftGroup *group, uint8 kind, const char *data, Size size
 	MyDatabaseId,.ends_at_commit = true};
 	RaftProposalResult result;
 
-	propose(group, &proposal, &result);
+	propose_command(group, &proposal, &result);
 	ConditionVariableCancelSleep();
 	if (!result.is_committed && !is_committed(group, result.index, result.term))
 		raft_proposal_check(group, &result);
@@ -392,7 +392,7 @@ raft_propose_to(Oid database, uint8 kind, const char *data, Size size)
 	RaftGroup  *group = raft_group_find(database);
 
 	if (group != NULL)
-		propose(group, &proposal, &result);
+		propose_command(group, &proposal, &result);
 	return result;
 }
 

@@ -90,7 +90,7 @@ shmem_init(void *memory)
 }
 
 static void
-reset(RaftGroup *group)
+reset_reads(RaftGroup *group)
 {
 	pg_atomic_write_u64(&group->reads->index, 0);
 }
@@ -104,7 +104,7 @@ wake_readers(RaftGroup *group)
 
 const RaftGroupPart raft_reads_part = {
 	.pointer = offsetof(RaftGroup, reads),.size = sizeof(RaftReadState),.init = shmem_init,
-	.reset = reset,.stopping = wake_readers,.node_ended = raft_reads_withdraw_lease
+	.reset = reset_reads,.stopping = wake_readers,.node_ended = raft_reads_withdraw_lease
 };
 
 /* --- node worker --- */
@@ -220,7 +220,7 @@ check_running(RaftGroup *group)
  * returns false.  check_locks may be NULL.
  */
 static bool
-await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVariable *cv,
+await_goal(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVariable *cv,
 	  uint32 wait_event, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
 {
 	long		check_ms = FIRST_LOCK_CHECK_MS;
@@ -271,7 +271,7 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 	raft_waiting_begin(RAFT_WAITING_ENTRY, index);
 	PG_TRY();
 	{
-		applied = await(group, raft_group_visible, index, &group->applied_cv, wait_event, deadline,
+		applied = await_goal(group, raft_group_visible, index, &group->applied_cv, wait_event, deadline,
 						must_run, check_locks);
 	}
 	PG_FINALLY();
@@ -316,7 +316,7 @@ has_lease(RaftGroup *group)
  * true, and otherwise returns 0.
  */
 static RaftIndex
-ask(RaftGroup *group, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
+ask_for_read_index(RaftGroup *group, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
 {
 	uint32		wait_event = raft_wait_event("RaftRead");
 	volatile bool answered = false;
@@ -326,7 +326,7 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run, RaftLockCheck check_lock
 	raft_waiting_begin(RAFT_WAITING_READ, 0);
 	PG_TRY();
 	{
-		answered = await(group, raft_reads_answered, number, &group->reads->cv[number % 2],
+		answered = await_goal(group, raft_reads_answered, number, &group->reads->cv[number % 2],
 						 wait_event, deadline, must_run, check_locks);
 	}
 	PG_FINALLY();
@@ -350,7 +350,7 @@ RaftIndex
 raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline, RaftLockCheck check_locks)
 {
 	RaftIndex	index = has_lease(group) ? raft_reads_index(group) :
-		ask(group, deadline, true, check_locks);
+		ask_for_read_index(group, deadline, true, check_locks);
 
 	if (index == 0)
 		ereport(ERROR,
@@ -371,7 +371,7 @@ raft_read_barrier_with_locks(RaftGroup *group, RaftTime deadline, RaftLockCheck 
 void
 raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
 {
-	RaftIndex	index = ask(group, deadline, false, NULL);
+	RaftIndex	index = ask_for_read_index(group, deadline, false, NULL);
 
 	if (index != 0 && !group->is_witness)
 		(void) await_applied(group, index, deadline, false, NULL);

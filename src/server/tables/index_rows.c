@@ -49,7 +49,7 @@ find_row(Relation relation, Oid index)
 }
 
 static RaftIndexRow
-deform(Relation relation, HeapTuple tuple)
+deform_row(Relation relation, HeapTuple tuple)
 {
 	Datum		values[INDEX_COLUMNS];
 	bool		nulls[INDEX_COLUMNS];
@@ -72,7 +72,7 @@ raft_index_row_read(Oid index, RaftIndexRow *row)
 	HeapTuple	tuple = find_row(relation, index);
 
 	if (tuple != NULL)
-		*row = deform(relation, tuple);
+		*row = deform_row(relation, tuple);
 	table_close(relation, AccessShareLock);
 	return tuple != NULL;
 }
@@ -115,7 +115,7 @@ change_row(Oid index, const RaftIndexRow *row)
 	Relation	relation = raft_table_open(&raft_indexes_table, RowExclusiveLock);
 	HeapTuple	old = find_row(relation, index);
 
-	if ((old != NULL && deform(relation, old).is_unbuilt) != (row != NULL && row->is_unbuilt))
+	if ((old != NULL && deform_row(relation, old).is_unbuilt) != (row != NULL && row->is_unbuilt))
 		CacheInvalidateRelcache(relation);
 	if (row != NULL)
 		write_row(relation, old, row);
@@ -147,7 +147,7 @@ raft_index_rows(Snapshot snapshot)
 	foreach_tuple(tuple, raft_catalog_all(RelationGetRelid(relation), snapshot))
 	{
 		rows = lappend(rows, palloc(sizeof(RaftIndexRow)));
-		*(RaftIndexRow *) llast(rows) = deform(relation, tuple);
+		*(RaftIndexRow *) llast(rows) = deform_row(relation, tuple);
 	}
 	table_close(relation, AccessShareLock);
 	return rows;
@@ -165,7 +165,7 @@ static uint64 invalidations = 0;
  * concern raft.indexes.
  */
 static void
-invalidate(Datum arg, Oid relation)
+invalidate_cache(Datum arg, Oid relation)
 {
 	if (!OidIsValid(relation) || !OidIsValid(cached_table) || relation == cached_table)
 	{
@@ -201,7 +201,7 @@ fill_cache(void)
 	List	   *indexes;
 
 	if (!registered)
-		raft_register_relcache_callback(invalidate);
+		raft_register_relcache_callback(invalidate_cache);
 	registered = true;
 	indexes = read_unbuilt(SnapshotSelf);
 	list_free(cached);

@@ -127,7 +127,7 @@ static uint64 absent_at = 0;
 
 /* Relcache callback: counts the invalidation, and resets the cache if it concerns raft.node. */
 static void
-invalidate(Datum arg, Oid relation)
+invalidate_cache(Datum arg, Oid relation)
 {
 	invalidations++;
 	if (relation == cached_table || !OidIsValid(relation))
@@ -189,7 +189,7 @@ raft_replicates_database(void)
 	if (OidIsValid(cached_table) || absent_at == seen)
 		return OidIsValid(cached_table) && cached_answer;
 	if (!registered)
-		raft_register_relcache_callback(invalidate);
+		raft_register_relcache_callback(invalidate_cache);
 	registered = true;
 	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));
 

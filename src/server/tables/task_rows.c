@@ -85,7 +85,7 @@ raft_tasks_take_added(void)
 
 /* Returns the task of a row.  Its kind is RAFT_TASK_KINDS if this version does not know it. */
 static RaftTask *
-deform(Relation relation, HeapTuple row)
+deform_task(Relation relation, HeapTuple row)
 {
 	RaftTask   *task = palloc(sizeof(RaftTask));
 	Datum		values[TASK_COLUMNS];
@@ -123,7 +123,7 @@ raft_task_exists(RaftTaskKind kind, Oid object, bool has_error)
 
 	foreach_tuple(row, rows_of(relation, object))
 	{
-		const RaftTask *task = deform(relation, row);
+		const RaftTask *task = deform_task(relation, row);
 
 		found |= task->kind == kind && task->has_failed == has_error;
 	}
@@ -138,7 +138,7 @@ raft_task_delete(const RaftTask *task)
 
 	foreach_tuple(row, rows_of(relation, task->object))
 	{
-		if (deform(relation, row)->kind == task->kind)
+		if (deform_task(relation, row)->kind == task->kind)
 			raft_table_delete(relation, &row->t_self);
 	}
 	PopActiveSnapshot();
@@ -164,7 +164,7 @@ raft_tasks_read(void)
 	RaftTask   *last = NULL;
 
 	foreach_tuple(row, raft_catalog_all(relation->rd_id, NULL))
-		rows = lappend(rows, deform(relation, row));
+		rows = lappend(rows, deform_task(relation, row));
 	table_close(relation, AccessShareLock);
 	list_sort(rows, compare_tasks);
 	foreach_ptr(RaftTask, task, rows)

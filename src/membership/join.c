@@ -301,9 +301,9 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	raft_environment_check(joining->node, joining->environment);
 
 	/*
-	 * Until now, nobody has used the connection string of a node that is alone.  If that comes
-	 * from the settings, these may have been corrected since.  If the node has none, it gets the
-	 * one by which the new member has reached it.  Either becomes part of the same change.
+	 * If this node has been alone, nobody has used its own connection string yet, so we settle that now, in the
+	 * same configuration change.  If the string comes from the settings, we read them again, since they may have
+	 * been corrected.  If the node has no string, it gets the one by which the new member has reached it.
 	 */
 	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
 		strcmp(self->name, raft_node_name) == 0)

@@ -34,7 +34,7 @@ static volatile XLogRecPtr start_position;	/* the WAL's insert position when the
 static volatile sig_atomic_t has_canceled;
 
 /*
- * True during a commit, which we must not cancel. The timer can still be active then, since a procedure or CREATE
+ * True during a commit, which we must not cancel.  The timer can still be active then, since a procedure or CREATE
  * INDEX CONCURRENTLY commits in the middle of its statement.
  */
 static volatile sig_atomic_t is_committing = false;
@@ -47,7 +47,7 @@ is_watching(void)
 }
 
 /*
- * Timeout handler that cancels the statement if the disk has less free space than the reserve. A signal handler
+ * Timeout handler that cancels the statement if the disk has less free space than the reserve.  A signal handler
  * must not call GetXLogInsertRecPtr(), which takes a spinlock, so we use the position of our own last WAL record
  * instead.
  */
@@ -72,7 +72,7 @@ is_making_room(void)
 }
 
 /*
- * Returns true if the current statement of this process must leave the disk's reserve for WAL alone. That applies
+ * Returns true if the current statement of this process must leave the disk's reserve for WAL alone.  That applies
  * to all databases of a member's server, since one that is not replicated can fill the disk, too.
  */
 static bool
@@ -84,8 +84,8 @@ is_restricted(void)
 /*
  * Refuses REINDEX and DDL if the disk is nearly full.
  *
- * DDL writes little, but a replication slot may retain the WAL of any number of statements. We require only the
- * smaller reserve for DDL, because the administrator may need DDL to free space. ALTER SYSTEM is exempt, since it
+ * DDL writes little, but a replication slot may retain the WAL of any number of statements.  We require only the
+ * smaller reserve for DDL, because the administrator may need DDL to free space.  ALTER SYSTEM is exempt, since it
  * writes no WAL.
  */
 void

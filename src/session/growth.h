@@ -19,24 +19,24 @@
 extern void raft_growth_begin(RaftDiskReserve reserve);
 
 /*
- * Call this before each utility statement. Raises ERROR 53100 for REINDEX and for DDL if the disk is nearly full.
+ * Call this before each utility statement.  Raises ERROR 53100 for REINDEX and for DDL if the disk is nearly full.
  */
 extern void raft_growth_before_statement(Node *statement);
 
 /*
- * Call this at the end of each outermost statement. Stops watching the disk, and raises ERROR 53100 if we have
+ * Call this at the end of each outermost statement.  Stops watching the disk, and raises ERROR 53100 if we have
  * requested a cancel because of a full disk, and the statement has not yet noticed it.
  */
 extern void raft_growth_end(void);
 
 /*
  * If the current error is a query cancel that we requested because the disk is nearly full, turns it into ERROR
- * 53100 (disk_full). Call this from an error context callback of the outermost statement.
+ * 53100 (disk_full).  Call this from an error context callback of the outermost statement.
  */
 extern void raft_growth_explain_cancel(void);
 
 /*
- * Transaction callback that stops watching the disk. It must run before raft_commit_xact_event(), because we must
+ * Transaction callback that stops watching the disk.  It must run before raft_commit_xact_event(), because we must
  * not cancel a commit that is waiting for the group.
  */
 extern void raft_growth_xact_event(XactEvent event);

@@ -67,8 +67,8 @@ is_witness(Oid database)
 /*
  * Returns true if the database should have a group's data, but does not.
  *
- * The starter worker, which makes databases join their groups, handles one database at a time. If
- * raft_pg.databases is a list, our own database may still be waiting for its turn, and has no label yet. So we
+ * The starter worker, which makes databases join their groups, handles one database at a time.  If
+ * raft_pg.databases is a list, our own database may still be waiting for its turn, and has no label yet.  So we
  * check ourselves whether it is empty.
  */
 bool
@@ -113,9 +113,9 @@ is_missing_listed_database(void)
  * Returns a sentence that says which of its groups' data this server is missing, or NULL if it has everything.
  *
  * We ignore a database that is being created or dropped, since a backup of a single server need not have it
- * either. The reconciler worker tells us if the other servers have finished creating it. We read that flag first,
- * because the database may become ready while we scan pg_database. We also ignore a witness unless the whole
- * server is replicated, because the witness of a single database may run on a server that has other duties.
+ * either.  The reconciler worker tells us if the other servers have finished creating it.  We read that flag
+ * first, because the database may become ready while we scan pg_database.  We also ignore a witness unless the
+ * whole server is replicated, because the witness of a single database may run on a server that has other duties.
  */
 static const char *
 find_missing_data(void)
@@ -160,7 +160,7 @@ may_be_missing_data(void)
 
 /*
  * Like find_missing_data(), but for a backup: if this server already has the data of the main database, we first
- * wait a little for the rest. A new database usually arrives in a moment, and a new server knows of the other
+ * wait a little for the rest.  A new database usually arrives in a moment, and a new server knows of the other
  * databases only when its reconciler worker has read raft.databases.
  */
 static const char *
@@ -193,8 +193,8 @@ refuse_backup(const char *missing)
  * Makes BASE_BACKUP fail on a server that was missing data at the login.
  *
  * PostgreSQL has no hook for replication commands, so we have this function called with the type of each message
- * that a physical WAL sender is about to send. The first message of BASE_BACKUP is the RowDescription of the start
- * position. Other commands are allowed, so that pg_receivewal still works.
+ * that a physical WAL sender is about to send.  The first message of BASE_BACKUP is the RowDescription of the
+ * start position.  Other commands are allowed, so that pg_receivewal still works.
  */
 static bool
 intercept_message(char type)
@@ -208,7 +208,7 @@ intercept_message(char type)
  * Refuses a query of pg_dump or pg_dumpall if data is missing.
  *
  * Like check_dump() in replication/indexes/writers.c, we assume that any read-only transaction with a single MVCC
- * snapshot is a dump. That snapshot may have been taken before the data arrived, so we use the state that we saw
+ * snapshot is a dump.  That snapshot may have been taken before the data arrived, so we use the state that we saw
  * before the previous query.
  */
 void
@@ -228,8 +228,8 @@ raft_incomplete_before_query(void)
 /*
  * Refuses pg_backup_start() and pg_dumpall if data is missing.
  *
- * pg_dumpall has no transaction by which we could recognize it, and PGAPPNAME may hide its name. So we also look
- * for its query of the roles, which calls shobj_description() under an empty search_path. pg_dump makes the same
+ * pg_dumpall has no transaction by which we could recognize it, and PGAPPNAME may hide its name.  So we also look
+ * for its query of the roles, which calls shobj_description() under an empty search_path.  pg_dump makes the same
  * call for its database's comment, but within a transaction block.
  */
 void
@@ -246,7 +246,7 @@ raft_incomplete_before_call(Oid function)
 /*
  * Warns an operator who logs in to a server that is missing data, and prepares the checks for backups.
  *
- * We do this when InitPostgres() commits, because a client gets no warnings during its authentication. To keep
+ * We do this when InitPostgres() commits, because a client gets no warnings during its authentication.  To keep
  * most logins cheap, we do not search a leader for incomplete databases: a leader that has one transfers the
  * leadership.
  */

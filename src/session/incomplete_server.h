@@ -27,7 +27,7 @@ extern void raft_incomplete_xact_event(XactEvent event);
 extern void raft_incomplete_before_query(void);
 
 /*
- * Called before a function is executed. Raises ERROR 55000 for pg_dumpall and pg_backup_start() if this server is
+ * Called before a function is executed.  Raises ERROR 55000 for pg_dumpall and pg_backup_start() if this server is
  * missing data.
  */
 extern void raft_incomplete_before_call(Oid function);

@@ -121,7 +121,7 @@ refuse_plan(void)
 /* --- locks --- */
 
 /*
- * Notes that the transaction executes something that may take locks. Returns true if this is the first time in
+ * Notes that the transaction executes something that may take locks.  Returns true if this is the first time in
  * this transaction.
  */
 static bool
@@ -142,8 +142,8 @@ raft_linearizable_before_call(void)
 
 /*
  * A RaftLockCheck callback that releases the locks of a transaction's first statement if the applier is waiting
- * for one of them. The locks of the statement's first plan belong to the transaction's resource owner, and those
- * of later plans to the portal's. Raises ERROR 40001 if we have released them before and still block the applier,
+ * for one of them.  The locks of the statement's first plan belong to the transaction's resource owner, and those
+ * of later plans to the portal's.  Raises ERROR 40001 if we have released them before and still block the applier,
  * if the transaction has an xid, or if another portal may rely on the locks.
  */
 static void
@@ -173,8 +173,8 @@ yield_to_applier(RaftGroup *group)
  * Pushes a new active MVCC snapshot, processes invalidations, and returns the log index of the last DDL. No DDL
  * that the snapshot shows is newer than that.
  *
- * Usually we need not read that index from table raft.defined. The applier sends invalidations just after DDL has
- * become visible, and counts itself as busy until then. So if it is idle and we have received no invalidations,
+ * Usually we need not read that index from table raft.defined.  The applier sends invalidations just after DDL has
+ * become visible, and counts itself as busy until then.  So if it is idle and we have received no invalidations,
  * there is no new DDL.
  */
 static RaftIndex

@@ -281,7 +281,7 @@ raft_primary_only_xact_event(XactEvent event)
 
 	/*
 	 * Another extension's worker may have chosen its database by name, so we must check below that the database
-	 * has not been renamed. The workers of subscriptions connect by OID.
+	 * has not been renamed.  The workers of subscriptions connect by OID.
 	 */
 	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId) && !IsLogicalWorker())
 		raft_login_note_worker();

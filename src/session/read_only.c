@@ -282,7 +282,7 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 	bool		read_only;
 
 	/*
-	 * The database does not exist here. If raft_pg.databases covers its name, another server may have it, unless
+	 * The database does not exist here.  If raft_pg.databases covers its name, another server may have it, unless
 	 * we lead the main group and so know all databases.
 	 */
 	if (!OidIsValid(database))
@@ -357,7 +357,7 @@ compare_with_role(bool writes_object)
 }
 
 /*
- * Call this before a write. On a leader, checks that the session's login is still valid by the current roles and
+ * Call this before a write.  On a leader, checks that the session's login is still valid by the current roles and
  * databases, if that was not known at the login (see stale_login.c).
  */
 static void

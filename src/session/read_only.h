@@ -45,7 +45,7 @@ extern void raft_read_only_utility(const RaftUtility *call);
 extern void raft_read_only_xact_event(XactEvent event);
 
 /*
- * Called before a function is executed. For nextval() and setval(), by which a mere SELECT can write, checks that
+ * Called before a function is executed.  For nextval() and setval(), by which a mere SELECT can write, checks that
  * the session's login is still valid by the current roles (see stale_login.c).
  */
 extern void raft_read_only_before_call(Oid function);

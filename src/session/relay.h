@@ -25,7 +25,7 @@ struct Port;
 extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
 
 /*
- * Returns true if the settings ask for this client's session to be relayed when this node does not lead. Returns
+ * Returns true if the settings ask for this client's session to be relayed when this node does not lead.  Returns
  * false for a session that another node has relayed to us.
  */
 extern bool raft_relay_is_wanted(const struct Port *port, Oid user);

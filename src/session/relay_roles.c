@@ -38,7 +38,7 @@
 static bool must_await_followers = false;
 
 /*
- * Returns a digest of the roles of which "user" is a member. We hash their names, not their OIDs, since names are
+ * Returns a digest of the roles of which "user" is a member.  We hash their names, not their OIDs, since names are
  * what pg_hba.conf and pg_ident.conf refer to.
  */
 char *
@@ -74,7 +74,7 @@ raft_memberships_digest(Oid user)
 /*
  * Returns true if this node leads, and a follower that can be expected to apply the entry at
  * "index" soon has not reported that yet.  If an earlier wait has timed out, we ignore the followers that have not
- * yet reached the log index of that wait. Otherwise each statement of a script would wait for it again.
+ * yet reached the log index of that wait.  Otherwise each statement of a script would wait for it again.
  */
 static bool
 expects_follower(RaftGroup *group, RaftIndex index)
@@ -124,7 +124,7 @@ await_followers(Oid database)
 }
 
 /*
- * After a commit that has changed roles, waits until the followers have applied it. CommitTransaction() holds
+ * After a commit that has changed roles, waits until the followers have applied it.  CommitTransaction() holds
  * interrupts, so a cancel merely ends the wait.
  */
 void
@@ -152,11 +152,11 @@ raft_relays_some_role(void)
 }
 
 /*
- * Returns true if the current connection, as this role, is to be relayed to the leader. In raft_pg.relay_roles,
+ * Returns true if the current connection, as this role, is to be relayed to the leader.  In raft_pg.relay_roles,
  * "*" stands for all roles but those that administer, back up or monitor a particular server.
  *
- * We also relay the roles in raft_pg.replication_roles. The consumer of a failover slot needs the leader for its
- * queries too, since it combines their results with its stream. But the ordinary sessions of a superuser or a
+ * We also relay the roles in raft_pg.replication_roles.  The consumer of a failover slot needs the leader for its
+ * queries too, since it combines their results with its stream.  But the ordinary sessions of a superuser or a
  * member of pg_monitor stay here, because such a role may want to watch each node.
  */
 bool

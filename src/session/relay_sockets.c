@@ -108,7 +108,7 @@ filter_client(void)
 }
 
 /*
- * Returns true if we have bytes from this side of the relay that are still to be forwarded. On a replication
+ * Returns true if we have bytes from this side of the relay that are still to be forwarded.  On a replication
  * connection, first refills the client's buffer from relay.filtered if it is empty.
  */
 static bool
@@ -274,8 +274,8 @@ forward_cancel(const StringInfoData *cancel)
 }
 
 /*
- * Copies bytes between the client and the leader until the session ends. Each direction continues while the other
- * is blocked, as COPY and pipelines require. Copying also continues after the client has stopped sending, because
+ * Copies bytes between the client and the leader until the session ends.  Each direction continues while the other
+ * is blocked, as COPY and pipelines require.  Copying also continues after the client has stopped sending, because
  * it must still get the leader's last bytes.
  */
 void

@@ -111,7 +111,7 @@ raft_replan(PlannedStmt *old)
 
 	/*
 	 * For a SELECT in the simple protocol, the result's columns may still change, since PortalStart() takes them
-	 * from the executor. But FetchPortalTargetList() will read the portal's own plan, so we overwrite that with
+	 * from the executor.  But FetchPortalTargetList() will read the portal's own plan, so we overwrite that with
 	 * the new one.
 	 */
 	if (portal->cplan == NULL && portal->strategy == PORTAL_ONE_SELECT)

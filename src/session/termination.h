@@ -45,7 +45,7 @@ extern void raft_client_before_command(void);
 extern void raft_client_filter_error(ErrorData *edata);
 
 /*
- * Defers a pending query cancel, so that it cannot fail a statement that has already committed. Call this after
+ * Defers a pending query cancel, so that it cannot fail a statement that has already committed.  Call this after
  * the commit's last wait.
  */
 extern void raft_client_after_commit(void);

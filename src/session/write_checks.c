@@ -85,8 +85,8 @@ raft_check_write(Oid relation, bool only_inserts)
 
 /*
  * Raises ERROR 40001 if the transaction builds an index that may take the followers long to build, and began after
- * a transfer of the leadership had started to wait for the followers' index builds. Otherwise that wait might
- * never end. We do not delay the transaction instead, because it would keep its locks.
+ * a transfer of the leadership had started to wait for the followers' index builds.  Otherwise that wait might
+ * never end.  We do not delay the transaction instead, because it would keep its locks.
  */
 static void
 check_transfer(const RaftChanges *changes)
@@ -107,7 +107,7 @@ check_transfer(const RaftChanges *changes)
 }
 
 /*
- * Before a commit, checks that the transaction may write all tables that have rows in its write set. We skip that
+ * Before a commit, checks that the transaction may write all tables that have rows in its write set.  We skip that
  * for a transaction with DDL, which may have given a table its indexes or its parent only after writing the rows.
  * Its statements have passed raft_check_write() anyway.
  */

@@ -97,7 +97,7 @@ typedef struct RaftCluster
 	RaftClusterDatabase *current;
 } RaftCluster;
 
-/* Asks all members for their reports, at the same time, and returns what follows from these. */
+/* Asks all members for their reports, at the same time, and returns the state of each database on each server. */
 extern RaftCluster *raft_cluster_collect(void);
 
 /*

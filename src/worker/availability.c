@@ -47,7 +47,7 @@
 #define PROBE_INTERVAL		CHECKS(2)
 
 /*
- * The interval of the probes that all node workers of the server share. It is one check shorter than
+ * The interval of the probes that all node workers of the server share.  It is one check shorter than
  * PROBE_INTERVAL, since a result takes that long to reach the other node workers.
  */
 #define SHARED_INTERVAL_US	((PROBE_INTERVAL - 1) * CHECK_MS * 1000)
@@ -193,7 +193,7 @@ start_if_due(RaftAvailability *state, RaftProbe *probe)
 }
 
 /*
- * All node workers of a server share this probe. Stores the result of our finished run in shared memory, unless
+ * All node workers of a server share this probe.  Stores the result of our finished run in shared memory, unless
  * another node worker has stored that of a later run.
  */
 static void
@@ -208,8 +208,8 @@ publish_result(RaftProbe *probe)
 
 /*
  * Follows a probe that all node workers of the server share: notes when any of them starts a run, and copies the
- * result into probe->error when the run ends. We also accept the result of a later run, because the process that
- * started the first one may have exited. We leave probe->error alone until the result of our own thread is
+ * result into probe->error when the run ends.  We also accept the result of a later run, because the process that
+ * started the first one may have exited.  We leave probe->error alone until the result of our own thread is
  * published.
  */
 static void
@@ -355,7 +355,7 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 
 	/*
 	 * A leader that has stepped down because of its slow log fails this one check, and so stays unavailable for
-	 * the recovery time. Otherwise the leadership would at once return to this server, which may still lead the
+	 * the recovery time.  Otherwise the leadership would at once return to this server, which may still lead the
 	 * main group.
 	 */
 	state->has_slow_log = false;

@@ -134,8 +134,8 @@ keep_base(RaftLogBase *base)
 }
 
 /*
- * Fills *row from raft.node and the extension's other tables, in a transaction of its own. Returns
- * false if the extension or the row does not exist.
+ * Fills *row from raft.node and the extension's other tables, in a transaction of its own.  Returns false if the
+ * extension or the row does not exist.
  *
  * The snapshot worker may be installing a Raft snapshot.  So we read the applier's progress from shared memory
  * before we read the tables: the log will then contain the last applied entry, or continue after the snapshot.
@@ -237,9 +237,8 @@ note_unreachable(void *arg, RaftNodeId peer)
 }
 
 /*
- * Callback for a stream that a peer has accepted.  Until then, our handshakes with that peer also list the node's
- * earlier starts (RaftPeersInit.former_starts).  The peer now knows the current start, so we record in the log
- * that it no longer needs that list.
+ * Callback for a stream that a peer has accepted.  The peer now knows the random ID of the node's current start,
+ * so the log's history of starts need not keep the ID of an earlier start for that peer (raft_log_note_met()).
  */
 static void
 note_opened(void *arg, RaftNodeId peer)
@@ -445,12 +444,11 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 
 /*
  * Resolves the transactions that the previous node worker had taken from the queue, and whose
- * sessions still wait. Those in the log get their index; the others will never be written, and are
- * refused.
+ * sessions still wait.  Those in the log get their index; the others will never be written, and are refused.
  *
  * The search starts after the last entry that may be applied (RaftGroup.ready), which none of these
- * transactions had reached. An entry up to there may be an earlier transaction of the same session,
- * even if it is not visible yet.
+ * transactions had reached.  An entry up to there may be an earlier transaction of the same session, even if it is
+ * not visible yet.
  */
 static void
 find_transactions(RaftNode *node, RaftIndex last)

@@ -171,8 +171,8 @@ raft_pace_release_at(RaftNode *node)
 /* --- both --- */
 
 /*
- * Records that the processes have been woken for all entries up to node->ready.  n_sessions
- * sessions are now committing or have a queued transaction; we expect as many in the next batch.
+ * Records that the applier and the committing sessions have been woken for all entries up to node->ready.
+ * n_sessions sessions are now committing or have a queued transaction; we expect as many in the next batch.
  */
 void
 raft_pace_released(RaftNode *node, uint32 n_sessions)

@@ -153,12 +153,12 @@ connect_to(int family, const char *host, const char *service)
 }
 
 /*
- * Connects to the postmaster, sends nothing, and waits until the other end is closed. Returns 0, or
- * EAGAIN if the postmaster could not fork.
+ * Connects to the postmaster, sends nothing, and waits until the other end is closed.  Returns 0, or EAGAIN if the
+ * postmaster could not fork.
  *
  * The new backend exits silently in ProcessStartupPacket(), before it is authenticated or counts
- * against max_connections. So only report_fork_failure_to_client() sends us anything. We also
- * return 0 if we cannot connect, which proves nothing: somebody may have removed the socket file.
+ * against max_connections.  So only report_fork_failure_to_client() sends us anything.  We also return 0 if we
+ * cannot connect, which proves nothing: somebody may have removed the socket file.
  */
 static int
 probe_postmaster(const RaftProbe *probe)

@@ -605,8 +605,7 @@ raft_node_note_successor(RaftNode *node, RaftNodeId successor)
  * Transfers the leadership to another node, because this process is about to exit.
  *
  * When the server shuts down, all processes are signaled at the same time, including those that
- * receive messages of other nodes. So we only wait until the message to the successor has been
- * sent.
+ * receive messages of other nodes.  So we only wait until the message to the successor has been sent.
  */
 void
 raft_node_resign(RaftNode *node)

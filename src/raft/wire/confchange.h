@@ -47,7 +47,7 @@ typedef enum RaftConfChange
 	RAFT_CONFCHANGE_NO_LEADER,	/* there would be no voter with data */
 	RAFT_CONFCHANGE_TOO_MANY,	/* too many members until the old ones have left */
 	RAFT_CONFCHANGE_NO_MEMBER,	/* no member has this id */
-	RAFT_CONFCHANGE_NO_LOG,		/* the log of a new member is unknown */
+	RAFT_CONFCHANGE_NO_LOG,		/* the ID of a new member's log is unknown */
 	RAFT_CONFCHANGE_WITNESS		/* a witness cannot become a member with data, or vice versa */
 } RaftConfChange;
 

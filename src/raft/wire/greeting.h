@@ -58,7 +58,7 @@ typedef struct RaftIntroduction
 	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
-	RaftBytes	former;			/* "incarnation" of each earlier start, as an array of uint64 */
+	RaftBytes	former;			/* random IDs of the sender's earlier starts, as an array of uint64 */
 } RaftIntroduction;
 
 /* Encodes an introduction into "out". Returns the number of bytes written, or 0 if "out" is too small. */

@@ -129,8 +129,8 @@ raft_drain_is_running(RaftGroup *group)
 }
 
 /*
- * Returns the "since" of a transaction, or 0 if the running drain of this group does not wait for it.
- * Numbers i below MaxBackends stand for the backends, and higher ones for the prepared transactions.
+ * Returns when transaction i began or was prepared (Entry.since), or 0 if the running drain of this group does not
+ * wait for it.  Numbers i below MaxBackends stand for the backends, and higher ones for the prepared transactions.
  */
 static RaftTime
 awaited_since(RaftGroup *group, int i)

@@ -47,7 +47,7 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 {
 	/* a witness that leads cannot give a snapshot, but another member may */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
-	const char *reason = "this node does not have entries that are no longer in the leader's log";
+	const char *reason = "this node needs entries that are no longer in the leader's log";
 
 	node->source_named_at = node->now;
 	if (node->now < node->next_snapshot ||
@@ -56,7 +56,7 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 							  reason) == 0)
 		return;
 	ereport(LOG,
-			(errmsg("Raft node \"%s\" does not have entries that are no longer in the log of its leader",
+			(errmsg("Raft node \"%s\" needs entries that are no longer in the log of its leader",
 					node->name),
 			 node->group->is_witness ?
 			 errdetail("Its log will continue at index %llu or later.",

@@ -273,8 +273,8 @@ raft_sql_role_digests(PG_FUNCTION_ARGS)
 	ReturnSetInfo *result = begin_result(fcinfo);
 
 	/*
-	 * Return nothing while a change of roles that spans groups is unfinished: the server that has made the change
-	 * may show it before the others do.
+	 * Return nothing while a change of roles that spans groups is unfinished: the server that has
+	 * made the change may show it before the others do.
 	 */
 	if (!raft_database_is_replicated(MyDatabaseId) || raft_cross_group_exist())
 		return (Datum) 0;

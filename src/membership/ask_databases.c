@@ -33,8 +33,8 @@
 /* The dynamic shared memory between the session and one inspector. */
 typedef struct Request
 {
-	RaftDatabaseTask task;		/* the function to run; its address is the same in both processes, since the
-								 * postmaster has loaded our library */
+	RaftDatabaseTask task;		/* the function to run; its address is the same in both processes,
+								 * since the postmaster has loaded our library */
 	char		argument[256];
 	PGAlignedBlock queue;		/* a shm_mq for the answer */
 } Request;

@@ -106,7 +106,7 @@ check_record(XLogReaderState *reader)
 		refuse_clone("A table was written, and then dropped or rewritten, after the promotion.");
 	if (!is_harmless(table))
 		refuse_clone(psprintf("Table \"%s.%s\" was written after the promotion.",
-						get_namespace_name(get_rel_namespace(table)), get_rel_name(table)));
+							  get_namespace_name(get_rel_namespace(table)), get_rel_name(table)));
 }
 
 /*
@@ -162,7 +162,7 @@ check_not_written(const RaftLogSummary *log)
 		{
 			if (XLogReadRecord(reader, &error) == NULL)
 				refuse_clone(psprintf("The WAL since the promotion cannot be read: %s.",
-								error != NULL ? error : "it ends too early"));
+									  error != NULL ? error : "it ends too early"));
 			check_record(reader);
 			CHECK_FOR_INTERRUPTS();
 		}
@@ -224,8 +224,8 @@ raft_clone_keep_state(const RaftNodeRow *stored)
 
 	/*
 	 * Store the complete applied index in raft.applied.  Until now that table could lag, because a
-	 * transaction that ran on the original is known to be applied by its committed xid, which the old log records.
-	 * The new log will not have those xids.
+	 * transaction that ran on the original is known to be applied by its committed xid, which the
+	 * old log records. The new log will not have those xids.
 	 */
 	raft_applied_store(raft_applied_index_read(&applied, NULL), &applied);
 	raft_assert(!stored->is_witness && stored->adoption == RAFT_ADOPTION_NONE && applied.index != 0);

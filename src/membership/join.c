@@ -301,16 +301,17 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	raft_environment_check(joining->node, joining->environment);
 
 	/*
-	 * If this node has been alone, nobody has used its own connection string yet, so we settle that now, in the
-	 * same configuration change.  If the string comes from the settings, we read them again, since they may have
-	 * been corrected.  If the node has no string, it gets the one by which the new member has reached it.
+	 * If this node has been alone, nobody has used its own connection string yet, so we settle
+	 * that now, in the same configuration change.  If the string comes from the settings, we read
+	 * them again, since they may have been corrected.  If the node has no string, it gets the one
+	 * by which the new member has reached it.
 	 */
 	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
 		strcmp(self->name, raft_node_name) == 0)
 	{
 		/*
-		 * Test that connection string now: a member that waits for its first Raft snapshot would not learn of a
-		 * later correction.
+		 * Test that connection string now: a member that waits for its first Raft snapshot would
+		 * not learn of a later correction.
 		 */
 		own_conninfo = raft_listed_conninfo();
 		(void) check_way_back(self->name, own_conninfo, raft_take_random_lock(), true);
@@ -355,8 +356,8 @@ raft_admit_member(RaftJoinRequest *joining, RaftNodeRow *row)
 	raft_check_conninfo(joining->node, joining->join_to);
 
 	/*
-	 * In a new database, another server's starter worker may ask before ours has started the node.  That is
-	 * harmless, so we keep the error out of the server log.
+	 * In a new database, another server's starter worker may ask before ours has started the node.
+	 * That is harmless, so we keep the error out of the server log.
 	 */
 	if (raft_my_group() == NULL && raft_database_label(MyDatabaseId).state == RAFT_DATABASE_CREATING)
 		ereport(ERROR,

@@ -207,7 +207,8 @@ leave_group(bool cascade, const RaftCall *others)
 		raft_node_row_read(&row) && row.removed_at == 0;
 
 	/*
-	 * Stop the main group first: as long as it runs, its reconciler worker may give this server further databases.
+	 * Stop the main group first: as long as it runs, its reconciler worker may give this server
+	 * further databases.
 	 */
 	raft_group_stop_for_drop(MyDatabaseId);
 	if (is_last && !cascade)
@@ -278,8 +279,8 @@ raft_leave_group(bool cascade)
 	if (covers_server)
 	{
 		/*
-		 * Transfer the leadership of all groups to one server first, or each group would choose a successor of its
-		 * own.
+		 * Transfer the leadership of all groups to one server first, or each group would choose a
+		 * successor of its own.
 		 */
 		if (raft_my_leadership().is_leader && raft_my_leadership().has_quorum)
 			raft_give_up_leadership(raft_group_require(), "raft_leave()");

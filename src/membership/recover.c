@@ -56,7 +56,8 @@ typedef struct Survivor
 	char	   *conninfo;		/* this node's connection string in the new group; if "", the first
 								 * node that joins supplies one */
 	const char *lost;			/* the members that are not running, for messages */
-	bool		is_alone;		/* true if the node is already alone in its group, and needs no new one */
+	bool		is_alone;		/* true if the node is already alone in its group, and needs no new
+								 * one */
 } Survivor;
 
 /*
@@ -84,7 +85,8 @@ read_log_state(Survivor *self)
 
 	(void) raft_applied_index_read(&applied, NULL);
 	raft_log_summarize(&self->log);
-	self->applied = Max(applied.index, 1);	/* entry 1 has no effects, so we can treat it as applied */
+	self->applied = Max(applied.index, 1);	/* entry 1 has no effects, so we can treat it as
+											 * applied */
 	self->last = Max(self->log.last, self->applied);	/* a Raft snapshot may be ahead of the log */
 	if (!raft_configuration_read(&self->config))
 	{
@@ -343,7 +345,10 @@ store_new_group(Survivor *self)
 	row->kept_index = self->log.is_at_target ? self->applied : 0;
 	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
 
-	/* The new group needs a node with data, and its log must not end before the last entry that is applied. */
+	/*
+	 * The new group needs a node with data, and its log must not end before the last entry that is
+	 * applied.
+	 */
 	raft_assert(!row->is_witness && (row->kept_index == 0 || row->kept_index >= self->applied));
 	raft_node_row_leave_group(row, raft_members_jsonb(&members));
 	if (self->log.is_clone)

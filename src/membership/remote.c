@@ -152,8 +152,8 @@ ask_leader(RaftAnswer *answer, const char *query, bool keep, const char *self_na
 	raft_ask_members(answer, 1, self_name, timeout_ms);
 
 	/*
-	 * If the role with which members connect does not have a privilege, tell the user to call the function on the
-	 * leader: our caller has that privilege.
+	 * If the role with which members connect does not have a privilege, tell the user to call the
+	 * function on the leader: our caller has that privilege.
 	 */
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
 		raft_require_leader(raft_group_require(), raft_deadline_in(raft_connect_timeout_ms));
@@ -185,10 +185,10 @@ raft_query_leader(const char *query, const char *secret, RaftTime deadline, cons
 	 * that the forwarded call ends on the leader if our client cancels it.
 	 */
 	(void) ask_leader(&answer, "SELECT pg_catalog.set_config('client_connection_check_interval', '100', false)",
-			   true, group->node_name, raft_connect_timeout_ms);
+					  true, group->node_name, raft_connect_timeout_ms);
 	answer.secret = secret;
 	*result = ask_leader(&answer, query, false, group->node_name,
-				  left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
+						 left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 
 	/*
 	 * Wait until this node has applied the change, so that the session sees it afterwards.  This

@@ -187,8 +187,8 @@ transfer_leadership(RaftGroup *group, RaftNodeId successor, RaftTime deadline, c
 	long		timeout;
 
 	/*
-	 * CREATE INDEX CONCURRENTLY would wait for our MVCC snapshot, while the drain waits for that statement.  In a
-	 * transaction block, later statements might use the index with that snapshot.
+	 * CREATE INDEX CONCURRENTLY would wait for our MVCC snapshot, while the drain waits for that
+	 * statement.  In a transaction block, later statements might use the index with that snapshot.
 	 */
 	if (!IsTransactionBlock() && raft_statement_depth() <= 1)
 		raft_let_index_builds_pass();
@@ -348,8 +348,8 @@ raft_transfer_leadership(const char *name, long timeout_ms, const char *proof, c
 	raft_check_may_propose("raft_transfer_leadership()");
 
 	/*
-	 * Before a leader transfers the leadership, it waits for open transactions to end.  It must not wait for this
-	 * transaction, even if this node becomes the leader only during the call.
+	 * Before a leader transfers the leadership, it waits for open transactions to end.  It must
+	 * not wait for this transaction, even if this node becomes the leader only during the call.
 	 */
 	raft_drain_leave();
 	group = raft_group_require();

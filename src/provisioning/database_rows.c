@@ -63,8 +63,8 @@ assert_transition(const RaftReconcilerPass *pass, const RaftDatabase *database, 
 		raft_assert(OidIsValid(database->oid) && raft_row_state_of_name(pass, database->name) == RAFT_DATABASE_NONE);
 
 		/*
-		 * A database whose row is "creating" can be dropped without DROP DATABASE, so no client may have
-		 * written to it yet.
+		 * A database whose row is "creating" can be dropped without DROP DATABASE, so no client
+		 * may have written to it yet.
 		 */
 		raft_assert(state == RAFT_DATABASE_READY ||
 					(state == RAFT_DATABASE_CREATING && raft_statement_is_waiting(database, state)));
@@ -161,8 +161,8 @@ RaftDatabaseState
 raft_next_row_state(const RaftReconcilerPass *pass, const RaftDatabase *database)
 {
 	/*
-	 * raft_recover() may have lost the entry that made the database ready, or have gone back to undo its
-	 * drop.  So we keep any database that has a node.
+	 * raft_recover() may have lost the entry that made the database ready, or have gone back to
+	 * undo its drop.  So we keep any database that has a node.
 	 */
 	if (database->is_inherited && raft_database_is_pending(database->row))
 		return database->has_node ? RAFT_DATABASE_READY : RAFT_DATABASE_DROPPED;
@@ -176,8 +176,8 @@ raft_next_row_state(const RaftReconcilerPass *pass, const RaftDatabase *database
 				return RAFT_DATABASE_CREATING;
 
 			/*
-			 * An adopted or recovered database has data, so its name is taken at once.  After a failover,
-			 * clients must wait for it rather than create it again.
+			 * An adopted or recovered database has data, so its name is taken at once.  After a
+			 * failover, clients must wait for it rather than create it again.
 			 */
 			if (raft_database_awaits_adoption(database->oid) || raft_leading_term(database->oid) != 0)
 				return RAFT_DATABASE_READY;

@@ -139,7 +139,10 @@ raft_growth_explain_cancel(void)
 	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !has_canceled)
 		return;
 
-	/* Stop the timer. An EXCEPTION block may catch the error, and we must not cancel its handler, too. */
+	/*
+	 * Stop the timer. An EXCEPTION block may catch the error, and we must not cancel its handler,
+	 * too.
+	 */
 	disable_timeout(timer, false);
 	QueryCancelPending = false;
 	(void) raft_errdisk_is_low();
@@ -154,7 +157,10 @@ raft_growth_xact_event(XactEvent event)
 	else if (event == XACT_EVENT_ABORT && is_watching())
 		disable_timeout(timer, false);
 
-	/* A subscription's worker writes its rows without any statement, so check the disk at its commit. */
+	/*
+	 * A subscription's worker writes its rows without any statement, so check the disk at its
+	 * commit.
+	 */
 	if (is_committing && IsLogicalWorker() && raft_writeset_exist())
 		raft_disk_require(RAFT_RESERVE_GROWTH);
 }

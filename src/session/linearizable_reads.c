@@ -247,7 +247,10 @@ catch_up(RaftGroup *group, PlannedStmt *planned, bool is_first)
 			refuse_plan();
 		PopActiveSnapshot();
 
-		/* Wait for the DDL's invalidations: the applier publishes its progress only after it has sent them. */
+		/*
+		 * Wait for the DDL's invalidations: the applier publishes its progress only after it has
+		 * sent them.
+		 */
 		if (ddl > raft_group_visible(group))
 			(void) raft_read_barrier_with_locks(group, deadline, check);
 		planned = plan_again(planned, ddl);

@@ -211,9 +211,9 @@ notify_function(RaftGroup *group, const NodeState *state)
 		return;
 
 	/*
-	 * Until the call has succeeded, record that we do not know what the function has been told.  On a leader we
-	 * use RAFT_NOTIFYING_LEADER for that, which also makes the launcher cancel the call if the node ceases to
-	 * lead.
+	 * Until the call has succeeded, record that we do not know what the function has been told.
+	 * On a leader we use RAFT_NOTIFYING_LEADER for that, which also makes the launcher cancel the
+	 * call if the node ceases to lead.
 	 */
 	raft_group_set_notified(group,
 							state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);

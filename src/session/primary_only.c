@@ -189,7 +189,10 @@ take_slot(void)
 static bool
 begin_work(void)
 {
-	/* Read the catalog before the group's state, since a catalog access can wait and thus reset our latch. */
+	/*
+	 * Read the catalog before the group's state, since a catalog access can wait and thus reset
+	 * our latch.
+	 */
 	bool		is_replicated = OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId);
 	RaftGroup  *group = OidIsValid(MyDatabaseId) ? raft_group_find_unlocked(MyDatabaseId) : NULL;
 	RaftTerm	term = group == NULL ? 0 : raft_group_term(group);
@@ -280,8 +283,8 @@ raft_primary_only_xact_event(XactEvent event)
 	take_slot();
 
 	/*
-	 * Another extension's worker may have chosen its database by name, so we must check below that the database
-	 * has not been renamed.  The workers of subscriptions connect by OID.
+	 * Another extension's worker may have chosen its database by name, so we must check below that
+	 * the database has not been renamed.  The workers of subscriptions connect by OID.
 	 */
 	if (OidIsValid(MyDatabaseId) && raft_database_is_replicated(MyDatabaseId) && !IsLogicalWorker())
 		raft_login_note_worker();

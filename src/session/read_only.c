@@ -282,8 +282,8 @@ raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 	bool		read_only;
 
 	/*
-	 * The database does not exist here.  If raft_pg.databases covers its name, another server may have it, unless
-	 * we lead the main group and so know all databases.
+	 * The database does not exist here.  If raft_pg.databases covers its name, another server may
+	 * have it, unless we lead the main group and so know all databases.
 	 */
 	if (!OidIsValid(database))
 		return is_listed() && !raft_leads_main_group();
@@ -650,8 +650,8 @@ raft_read_only_xact_event(XactEvent event)
 		confirm_login();
 
 	/*
-	 * We need no check if the transaction wrote before its database got a node: such writes become part of the
-	 * data that the group adopts, whatever the term.
+	 * We need no check if the transaction wrote before its database got a node: such writes become
+	 * part of the data that the group adopts, whatever the term.
 	 */
 	if (written == NIL || raft_writes_are_forced_local() ||
 		(!must_be_read_only(MyDatabaseId, GetSessionUserId()) && is_same_leadership()))

@@ -47,7 +47,10 @@ parse_statement(const char *source, const PlannedStmt *planned)
 	raw->stmt_location = planned->stmt_location;
 	raw->stmt_len = planned->stmt_len;
 
-	/* If a Bind message has named a statement that was prepared in SQL, the text is that of its PREPARE. */
+	/*
+	 * If a Bind message has named a statement that was prepared in SQL, the text is that of its
+	 * PREPARE.
+	 */
 	if (IsA(raw->stmt, PrepareStmt))
 		raw->stmt = ((PrepareStmt *) raw->stmt)->query;
 	return raw;
@@ -110,9 +113,9 @@ raft_replan(PlannedStmt *old)
 		return NULL;
 
 	/*
-	 * For a SELECT in the simple protocol, the result's columns may still change, since PortalStart() takes them
-	 * from the executor.  But FetchPortalTargetList() will read the portal's own plan, so we overwrite that with
-	 * the new one.
+	 * For a SELECT in the simple protocol, the result's columns may still change, since
+	 * PortalStart() takes them from the executor.  But FetchPortalTargetList() will read the
+	 * portal's own plan, so we overwrite that with the new one.
 	 */
 	if (portal->cplan == NULL && portal->strategy == PORTAL_ONE_SELECT)
 	{

@@ -127,8 +127,8 @@ check_group(void)
 	foreach_ptr(RaftClusterDatabase, database, raft_is_main_database() ? cluster->databases : list_make1(cluster->current))
 	{
 		/*
-		 * If this server has yet to get one of the databases, we show that database's states, but neither reasons
-		 * nor facts.
+		 * If this server has yet to get one of the databases, we show that database's states, but
+		 * neither reasons nor facts.
 		 */
 		if (!OidIsValid(database->oid) || raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 			databases = lappend(databases, database);

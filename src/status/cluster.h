@@ -47,13 +47,14 @@ typedef struct RaftClusterNode
 	RaftClusterState state;
 
 	/*
-	 * True if the server does not have this database or has not answered, so that the state is the main node's.
+	 * True if the server does not have this database or has not answered, so that the state is the
+	 * main node's.
 	 */
 	bool		has_main_state;
 
 	/*
-	 * The node's own row of its report, but with the leader's figures for its lag.  An element is NULL if it is
-	 * unknown.
+	 * The node's own row of its report, but with the leader's figures for its lag.  An element is
+	 * NULL if it is unknown.
 	 */
 	RaftReportValue column[REPORT_COLUMNS];
 	List	   *peers;			/* the rows of its report about its peers */

@@ -294,8 +294,8 @@ raft_add_database_facts(RaftAnswer *facts, const char *unused)
 	}
 
 	/*
-	 * Read the catalogs after raft.in_doubt.  COMMIT PREPARED does not invalidate our result (see inspections.c),
-	 * so we must see either the prepared transaction's row or its effects.
+	 * Read the catalogs after raft.in_doubt.  COMMIT PREPARED does not invalidate our result (see
+	 * inspections.c), so we must see either the prepared transaction's row or its effects.
 	 */
 	InvalidateCatalogSnapshot();
 	add_locale(facts, row);
@@ -305,8 +305,8 @@ raft_add_database_facts(RaftAnswer *facts, const char *unused)
 		queries = lappend(queries, COLLATION_FACTS);
 
 	/*
-	 * Remember the result only in an inspector worker.  A session's own transaction may have changed the database,
-	 * and may yet roll back.
+	 * Remember the result only in an inspector worker.  A session's own transaction may have
+	 * changed the database, and may yet roll back.
 	 */
 	if (group != NULL && raft_is_worker() && queries == NIL && !has_unlogged)
 		raft_inspection_store(group, begun, names);

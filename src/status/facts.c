@@ -313,7 +313,8 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	create_relation(&all);
 
 	/*
-	 * An inspector worker asks its own server too, because the settings that a worker forces hide the server's.
+	 * An inspector worker asks its own server too, because the settings that a worker forces hide
+	 * the server's.
 	 */
 	for (int i = 0; i < cluster->n_servers; i++)
 		is_asked[i] = (i != cluster->self || raft_is_worker()) && can_be_asked(cluster, i);
@@ -328,8 +329,8 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	}
 
 	/*
-	 * Ask for the facts about template1.  That takes a login like the one to a new database, which we want to
-	 * test, so we connect even to this server.
+	 * Ask for the facts about template1.  That takes a login like the one to a new database, which
+	 * we want to test, so we connect even to this server.
 	 */
 	memcpy(is_asked, all.has_open_template, sizeof(is_asked));
 	if (raft_is_main_database())

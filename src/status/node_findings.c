@@ -165,8 +165,8 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 		return findings;
 
 	/*
-	 * If the main database's node has failed, for example in a copied data directory, one remedy fixes all
-	 * databases, so we report only that one.
+	 * If the main database's node has failed, for example in a copied data directory, one remedy
+	 * fixes all databases, so we report only that one.
 	 */
 	if (database != cluster->current && database != cluster->main && node->state == STATE_FAILED &&
 		cluster->main->nodes[server].state == STATE_FAILED)

@@ -137,7 +137,10 @@ describe_started(RaftNodeState *node)
 	raft_group_get_leadership(group, &node->leadership);
 	raft_group_get_progress(group, &node->status, &node->applier);
 
-	/* When raft_repair() returns, the node worker may not have noticed the Raft snapshot's end yet. */
+	/*
+	 * When raft_repair() returns, the node worker may not have noticed the Raft snapshot's end
+	 * yet.
+	 */
 	if (node->status.health == RAFT_UNAVAILABLE && node->status.unavailable[0] == '\0' &&
 		raft_applying_worker(group) != RAFT_WORKER_SNAPSHOT)
 		node->status.health = RAFT_HEALTHY;

@@ -206,8 +206,8 @@ set_state(const char **row, const RaftNodeState *node, Oid database, RaftDatabas
 	else if (strcmp(node->state, raft_cluster_states[STATE_NOT_STARTED]) == 0 && node->reason != NULL)
 	{
 		/*
-		 * A database other than the main one is only waiting for its turn, unless its starter worker has reported
-		 * an obstacle.
+		 * A database other than the main one is only waiting for its turn, unless its starter
+		 * worker has reported an obstacle.
 		 */
 		bool		is_queued = label.id != 0 && raft_starter_reason(database) == NULL;
 
@@ -227,8 +227,8 @@ set_peer_progress(const char **row, const RaftNodeState *node, const RaftPeerSta
 	(void) set_lag(row, REPORT_REPLAY_ENTRIES, node, peer->applied, node->status.commit);
 
 	/*
-	 * If the peer's postmaster hangs, nobody can query that server, but its node worker still reports its health
-	 * to us.
+	 * If the peer's postmaster hangs, nobody can query that server, but its node worker still
+	 * reports its health to us.
 	 */
 	if (peer->health == RAFT_UNAVAILABLE && raft_now() < peer->contact + raft_election_timeout())
 		row[REPORT_STATE] = raft_health_name(peer->health);

@@ -392,7 +392,7 @@ pass_for_query(const PlannedStmt *query)
 
 		if (mark->strength != LCS_NONE &&
 			!pass_lock(table, mark->strength == LCS_FORKEYSHARE ? FALLBACK_LOCK_KEY_SHARE : FALLBACK_LOCK_UPDATE,
-				  mark->waitPolicy != LockWaitError))
+					   mark->waitPolicy != LockWaitError))
 			ereport(ERROR,
 					(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
 					 errmsg("could not obtain lock on row in relation \"%s\"", get_rel_name(table)),

@@ -18,14 +18,16 @@
 /* This folder's part of a group's shared memory. */
 struct RaftTwoPhase
 {
-	pg_atomic_uint32 has_local_prepared;	/* false if this node certainly has no local prepared transaction */
+	pg_atomic_uint32 has_local_prepared;	/* false if this node certainly has no local prepared
+											 * transaction */
 	pg_atomic_uint32 must_release;	/* must the applier roll them all back before its next batch? */
 	pg_atomic_uint64 fallback_locked_at;	/* raft_now() when fallback table locks were last
 											 * taken; 0 = never */
 
 	/*
-	 * A SERIALIZABLE transaction's MVCC snapshot must have a higher xmax than this full xid.  Otherwise it
-	 * may not see the commit of a SERIALIZABLE prepared transaction that had fallback table locks.
+	 * A SERIALIZABLE transaction's MVCC snapshot must have a higher xmax than this full xid.
+	 * Otherwise it may not see the commit of a SERIALIZABLE prepared transaction that had fallback
+	 * table locks.
 	 */
 	pg_atomic_uint64 serializable_after;
 };
@@ -40,7 +42,8 @@ extern pg_atomic_uint32 *raft_reserved_xids;
 #define RAFT_IN_DOUBT_FILES			0x02	/* it may have given relations new files */
 #define RAFT_IN_DOUBT_SERIALIZABLE	0x04
 #define RAFT_IN_DOUBT_FOR_UPDATE	0x08	/* it has executed SELECT FOR UPDATE */
-#define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row without updating it */
+#define RAFT_IN_DOUBT_UPSERT		0x10	/* ON CONFLICT may have locked a row without updating
+											 * it */
 #define RAFT_IN_DOUBT_MOVES			0x20	/* it may have moved a row to another partition */
 
 /* One row of raft.in_doubt.  Its two bytea values may be TOAST pointers. */
@@ -51,14 +54,15 @@ typedef struct RaftInDoubt
 	TimestampTz prepared;
 	const char *owner;			/* the key of a role */
 	int			flags;
-	int			padding;		/* number of padding entries that its commit needs: see raft_padding_length() */
+	int			padding;		/* number of padding entries that its commit needs: see
+								 * raft_padding_length() */
 	Datum		locks;
 	Datum		changes;
 
 	/* These come from the tuple's header. */
 	TransactionId local_prepared;	/* the running transaction that has deleted the row, if any */
-	bool		is_original;	/* is that the client's own transaction, rather than one that the applier has
-								 * made? */
+	bool		is_original;	/* is that the client's own transaction, rather than one that the
+								 * applier has made? */
 } RaftInDoubt;
 
 /* Inserts a row, and makes it visible to the next command. */

@@ -44,7 +44,8 @@ typedef struct Kept
 {
 	char		gid[GIDSIZE];
 	List	   *locks;			/* the applier's session locks for it, as RaftHeldLocks */
-	bool		is_missing_key; /* it will get a local prepared transaction once its tables' keys are built */
+	bool		is_missing_key; /* it will get a local prepared transaction once its tables' keys
+								 * are built */
 	bool		blocks_non_writers; /* blocks_non_writers() is true for one of its locks */
 } Kept;
 
@@ -446,7 +447,8 @@ restore_transaction(const void *gid, const ErrorData *failure)
 	raft_targets_close(&run.targets);
 	raft_held_locks_acquire(raft_fallback_locks_choose(row->flags, locks, tables, true), false);
 	raft_held_locks_release_catalogs();
-	raft_held_locks_acquire(locks, false);	/* again: the client may have locked some of those catalogs */
+	raft_held_locks_acquire(locks, false);	/* again: the client may have locked some of those
+											 * catalogs */
 	PopActiveSnapshot();
 	raft_injection_point("local_prepared_applied");
 	raft_prepare_as_user(OidIsValid(owner) ? owner : GetUserId(), gid);

@@ -18,7 +18,8 @@ typedef enum RaftDiskReserve
 {
 	RAFT_RESERVE_CHECKPOINT = 6,	/* below this, we ask for checkpoints */
 	RAFT_RESERVE_GROWTH = 4,	/* below this, sessions add no data, and the server should not lead */
-	RAFT_RESERVE_LAST = 2		/* below this, no rows are written, not even by the applier or by DELETE */
+	RAFT_RESERVE_LAST = 2		/* below this, no rows are written, not even by the applier or by
+								 * DELETE */
 } RaftDiskReserve;
 
 /* For how long the result of a look at the disk is trusted. */

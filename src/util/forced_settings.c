@@ -110,8 +110,8 @@ raft_force_settings(const RaftSetting *settings, GucSource source)
 	for (const RaftSetting *setting = settings; setting->name != NULL; setting++)
 	{
 		/*
-		 * Skip built-in settings that this version of PostgreSQL does not have.  A name with a dot is always set:
-		 * if its library has not defined it yet, PostgreSQL creates a placeholder.
+		 * Skip built-in settings that this version of PostgreSQL does not have.  A name with a dot
+		 * is always set: if its library has not defined it yet, PostgreSQL creates a placeholder.
 		 */
 		bool		is_custom = strchr(setting->name, '.') != NULL;
 

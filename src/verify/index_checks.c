@@ -40,7 +40,8 @@
 
 static Oid	checked[2];			/* the index that is being checked, and its table */
 static volatile sig_atomic_t gives_way; /* true once handle_tick() has canceled the check */
-static const char *path = NULL; /* the search path that we have yet to set for the index's functions */
+static const char *path = NULL; /* the search path that we have yet to set for the index's
+								 * functions */
 static int	amcheck_level;		/* the GUC nesting level that amcheck opens */
 
 /* Timeout handler: requests a query cancel if the check is in the way of DDL. */

@@ -177,7 +177,7 @@ put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
  */
 static void
 collect_checksums(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
-		long timeout_ms, int64 buckets)
+				  long timeout_ms, int64 buckets)
 {
 	char	   *arguments = psprintf("%ld, %lld", timeout_ms, (long long) buckets);
 	RaftTime	deadline = buckets == RAFT_CHECK_INDEXES ? 0 : raft_deadline_in(timeout_ms);

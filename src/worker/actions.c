@@ -544,9 +544,10 @@ execute_config(RaftNode *node, RaftIndex index)
 			 (unsigned long long) index);
 
 	/*
-	 * A configuration from before this node joined may not have the current log IDs of the other members.  In that
-	 * case, pass an empty list of members, so that the network layer treats all peers as guests: we reach each
-	 * with the log ID and connection string that it reports when it connects.
+	 * A configuration from before this node joined may not have the current log IDs of the other
+	 * members.  In that case, pass an empty list of members, so that the network layer treats all
+	 * peers as guests: we reach each with the log ID and connection string that it reports when it
+	 * connects.
 	 */
 	raft_peers_configure(node->peers, members,
 						 node->id > decoded.highest_id ? 0 : decoded.n_members);

@@ -354,9 +354,9 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 		trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
 
 	/*
-	 * A leader that has stepped down because of its slow log fails this one check, and so stays unavailable for
-	 * the recovery time.  Otherwise the leadership would at once return to this server, which may still lead the
-	 * main group.
+	 * A leader that has stepped down because of its slow log fails this one check, and so stays
+	 * unavailable for the recovery time.  Otherwise the leadership would at once return to this
+	 * server, which may still lead the main group.
 	 */
 	state->has_slow_log = false;
 	for (int i = 0; i < list_length(state->probes) && trouble == NULL; i++)

@@ -177,9 +177,10 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		keep_base(&row->base);
 
 		/*
-		 * If chunks were still needed when the installed Raft snapshot was taken, the log restarted just before
-		 * the oldest of them, and may not have reached the snapshot's applied index yet.  Then count only the
-		 * entries up to the log's starting point as applied.
+		 * If chunks were still needed when the installed Raft snapshot was taken, the log
+		 * restarted just before the oldest of them, and may not have reached the snapshot's
+		 * applied index yet.  Then count only the entries up to the log's starting point as
+		 * applied.
 		 */
 		if (applied.oldest_chunk == row->base.index + 1)
 			row->applied = row->base.index;

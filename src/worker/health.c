@@ -61,9 +61,9 @@ raft_node_observe_applier(RaftNode *node)
 		return;
 
 	/*
-	 * While the database is copied as a template, the applier is locked out on purpose.  The core must not take
-	 * that for lag and transfer the leadership, so we report "starting", as we do while a new leader prepares to
-	 * take writes.
+	 * While the database is copied as a template, the applier is locked out on purpose.  The core
+	 * must not take that for lag and transfer the leadership, so we report "starting", as we do
+	 * while a new leader prepares to take writes.
 	 */
 	starting = raft_group_starting(node->group) || raft_group_is_copied(node->group);
 	durable = raft_group_durable_applied(node->group);
@@ -205,7 +205,10 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 
 	node->source_named_at = node->now;
 
-	/* Wait if the applier has not yet restarted after the last Raft snapshot, which may have fixed it. */
+	/*
+	 * Wait if the applier has not yet restarted after the last Raft snapshot, which may have fixed
+	 * it.
+	 */
 	if (node->visible < raft_snapshot_installed_index(node->group))
 		return;
 	if (name == NULL || node->repair != 0 || repairs_are_exhausted(node) || !repair_is_due(node))
@@ -254,8 +257,9 @@ raft_node_watch_repair(RaftNode *node)
 		RaftSnapshotStatus status;
 
 		/*
-		 * Do not count an attempt that has failed before it copied any table.  Such an attempt costs little, and
-		 * its cause may go away, for example if the disk was full or no source had our major version.
+		 * Do not count an attempt that has failed before it copied any table.  Such an attempt
+		 * costs little, and its cause may go away, for example if the disk was full or no source
+		 * had our major version.
 		 */
 		raft_snapshot_get_status(node->group, &status);
 		if (status.attempt == node->repair && status.phase >= RAFT_SNAPSHOT_COPYING)

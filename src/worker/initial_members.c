@@ -46,8 +46,10 @@
 typedef enum State
 {
 	INITIAL_MEMBER_UNKNOWN,		/* the member has not answered, or not as a member of this group */
-	INITIAL_MEMBER_EMPTY,		/* the member waits for the other initial members; its database is empty */
-	INITIAL_MEMBER_DATA,		/* the member waits for the other initial members; its database has objects */
+	INITIAL_MEMBER_EMPTY,		/* the member waits for the other initial members; its database is
+								 * empty */
+	INITIAL_MEMBER_DATA,		/* the member waits for the other initial members; its database has
+								 * objects */
 
 	/*
 	 * the member has a log or a Raft snapshot, or is fetching a snapshot, but its node is not
@@ -56,7 +58,8 @@ typedef enum State
 	INITIAL_MEMBER_BUSY,
 	INITIAL_MEMBER_SOURCE,		/* the member is running with its own data, which the other members
 								 * copy */
-	INITIAL_MEMBER_COPY,		/* the member is running with a Raft snapshot of another initial member's data */
+	INITIAL_MEMBER_COPY,		/* the member is running with a Raft snapshot of another initial
+								 * member's data */
 	INITIAL_MEMBER_FORMED		/* the member has applied a configuration after the first, so the
 								 * group is formed */
 } State;
@@ -139,7 +142,10 @@ read_answer(const RaftAnswer *answer, const char *group_id, State *state)
 {
 	const char *values[4];
 
-	/* When a member installs its first Raft snapshot, it terminates its sessions, which may include ours. */
+	/*
+	 * When a member installs its first Raft snapshot, it terminates its sessions, which may
+	 * include ours.
+	 */
 	if (answer->is_not_ready)
 		return "is not ready yet";
 	if (answer->error != NULL)
@@ -330,7 +336,7 @@ choose_source(RaftGroup *group, const InitialMembers *initial_members)
 	if ((reason = find_awaited(initial_members)) == NULL)
 		return initial_members->self;
 	report_wait(group, psprintf("the group is being formed: %s", reason),
-		   "All members have to be running and reachable once, with the same members and major version of PostgreSQL.");
+				"All members have to be running and reachable once, with the same members and major version of PostgreSQL.");
 	return -1;
 }
 

@@ -51,8 +51,10 @@ typedef struct RaftProbe
 	/* These fields are zero unless all node workers of the server share the runs of this probe. */
 	RaftSharedProbe *shared;
 	RaftTime	own_run;		/* start time of the last run that this process has started */
-	RaftTime	seen_run;		/* start time of the last run, by any process, for whose result we have waited */
-	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = we are not waiting */
+	RaftTime	seen_run;		/* start time of the last run, by any process, for whose result we
+								 * have waited */
+	int64		awaited_since;	/* RaftAvailability.checks when that wait began; 0 = we are not
+								 * waiting */
 } RaftProbe;
 
 /* Sets the path and the host of a RAFT_PROBE_POSTMASTER from the settings, in the current memory context. */

@@ -417,8 +417,8 @@ continue_interim(RaftNode *node, RaftGroup *main_group, RaftNodeId followed)
 			node->established_at = node->now;
 
 		/*
-		 * The lowest bit of a priority marks a server that leads.  Set it in ours, because raft_group_priority()
-		 * may not have seen our election yet.
+		 * The lowest bit of a priority marks a server that leads.  Set it in ours, because
+		 * raft_group_priority() may not have seen our election yet.
 		 */
 		if (peer != NULL && peer->priority <= (node->priority | 1))
 			peer = NULL;
@@ -450,8 +450,8 @@ drain_clients(RaftNode *node, const RaftPeerStatus *peer)
 	RaftTime	timeout = (RaftTime) raft_drain_timeout_ms * 1000;
 
 	/*
-	 * Keep an urgent drain short: while our groups have their leaders on different servers, some clients are
-	 * refused, and others wait while they hold locks.
+	 * Keep an urgent drain short: while our groups have their leaders on different servers, some
+	 * clients are refused, and others wait while they hold locks.
 	 */
 	if (node->group->is_leaving_urgently)
 		timeout = Min(timeout, raft_election_timeout() / URGENT_DRAINS_PER_TIMEOUT);
@@ -461,8 +461,8 @@ drain_clients(RaftNode *node, const RaftPeerStatus *peer)
 	if (node->drain_at == node->now)
 	{
 		/*
-		 * The drain has entered another phase.  That may let clients commit again, for another group's sake, so we
-		 * must start our wait for the successor again.
+		 * The drain has entered another phase.  That may let clients commit again, for another
+		 * group's sake, so we must start our wait for the successor again.
 		 */
 		node->state_changed = true;
 		node->hold_until = 0;

@@ -489,8 +489,8 @@ node_step(NodeState *state, const Event *event, Result *result)
 	result->commit_before = state->core.commit;
 
 	/*
-	 * A leader transfers the leadership only to a node that it has heard recently.  Let it have heard all of
-	 * them: that allows more than really happens, never less.
+	 * A leader transfers the leadership only to a node that it has heard recently.  Let it have
+	 * heard all of them: that allows more than really happens, never less.
 	 */
 	for (uint32_t i = 0; i < state->core.n_progress; i++)
 		state->core.progress[i].contact = state->core.now;

@@ -89,8 +89,9 @@ raft_command_entry(struct varlena *command, const pg_uuid_t *request_id)
 	char	   *data;
 
 	/*
-	 * Refuse the command if the disk is nearly full, as we would an INSERT.  The apply function may write tables,
-	 * and if the applier got stuck at a command for which there is no room, no later DROP TABLE could free any.
+	 * Refuse the command if the disk is nearly full, as we would an INSERT.  The apply function
+	 * may write tables, and if the applier got stuck at a command for which there is no room, no
+	 * later DROP TABLE could free any.
 	 */
 	if (raft_leading_term(MyDatabaseId) != 0)
 		raft_disk_require(RAFT_RESERVE_GROWTH);

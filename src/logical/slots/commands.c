@@ -247,7 +247,8 @@ typedef struct Command
 {
 	const char *keyword;
 	Executor	execute;
-	bool		joins_drain;	/* does a drain let the command finish or block it, as it does for a statement? */
+	bool		joins_drain;	/* does a drain let the command finish or block it, as it does for
+								 * a statement? */
 } Command;
 
 static const Command commands[] = {

@@ -31,11 +31,12 @@ typedef struct RaftFailoverSlot
 {
 	NameData	name;
 	NameData	plugin;
-	RaftIndex	created;		/* log index of its creation; distinguishes failover slots that had the same
-								 * name */
+	RaftIndex	created;		/* log index of its creation; distinguishes failover slots that had
+								 * the same name */
 	XLogRecPtr	confirmed;		/* the position that the consumer has confirmed */
 	RaftIndex	reached;		/* the consumer no longer needs the entries up to this log index */
-	bool		is_temporary;	/* ends with its session?  Also true while a permanent one is being created */
+	bool		is_temporary;	/* ends with its session?  Also true while a permanent one is being
+								 * created */
 	bool		is_lost;		/* invalidated, so that it can only be dropped? */
 } RaftFailoverSlot;
 
@@ -45,8 +46,8 @@ typedef enum RaftFailoverSlotAction
 	RAFT_FAILOVER_SLOT_CREATE = 'c',	/* creates it as temporary, unless a permanent one has the
 										 * name */
 	RAFT_FAILOVER_SLOT_ADVANCE = 'a',	/* raises its position */
-	RAFT_FAILOVER_SLOT_CONSUME = 'e',	/* like ADVANCE, but also passes any RAFT_ENTRY_FAILOVER_SLOT entries
-										 * that follow */
+	RAFT_FAILOVER_SLOT_CONSUME = 'e',	/* like ADVANCE, but also passes any
+										 * RAFT_ENTRY_FAILOVER_SLOT entries that follow */
 	RAFT_FAILOVER_SLOT_PERSIST = 'p',	/* raises its position, and makes it permanent */
 	RAFT_FAILOVER_SLOT_LOSE = 'l',
 	RAFT_FAILOVER_SLOT_ABANDON = 't',	/* drops it if it is still temporary */
@@ -125,7 +126,8 @@ typedef struct RaftSlotReader
 {
 	/* The caller sets these fields. */
 	RaftFailoverSlot failover_slot;
-	RaftIndex	done;			/* the consumer has the entries up to this log index; advanced by the reader */
+	RaftIndex	done;			/* the consumer has the entries up to this log index; advanced by
+								 * the reader */
 	RaftIndex	until;			/* the last entry that the consumer wants */
 	List	   *options;		/* DefElems for the plugin */
 
@@ -141,8 +143,8 @@ typedef struct RaftSlotReader
 	XLogRecPtr	position;		/* position of the message that is being written */
 	RaftMarker	marker;			/* the last marker that was read */
 	bool		skips;			/* the current record is a commit that the consumer must not see */
-	bool		is_divergent;	/* the current record commits a transaction that other nodes may decode
-								 * differently */
+	bool		is_divergent;	/* the current record commits a transaction that other nodes may
+								 * decode differently */
 	HTAB	   *divergences;	/* the running transactions that are divergent so far, by xid */
 	uint32		n_padding;		/* number of consecutive padding entries that end at "done" */
 	RaftIndex	passed;			/* the highest entry whose commit was decoded */

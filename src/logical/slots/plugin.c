@@ -34,7 +34,8 @@ static RaftNodeId node_id;
 static OutputPluginCallbacks plugin;	/* callbacks of the consumer's plugin */
 static ReorderBufferTXN shown;	/* the copy of the current transaction that we pass to that plugin */
 static uint64 n_events;			/* number of events of that transaction so far */
-static uint32 node_bits;		/* the lowest bits of its events' positions; 0 unless it is divergent */
+static uint32 node_bits;		/* the lowest bits of its events' positions; 0 unless it is
+								 * divergent */
 
 /* --- callbacks --- */
 

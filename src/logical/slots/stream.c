@@ -48,8 +48,8 @@ static struct
 	RaftSlotReader reader;
 	RaftGroup  *group;
 	RaftSenderProgress progress;	/* what pg_stat_replication shows, in positions */
-	XLogRecPtr	followed[RAFT_SENDER_STAGES];	/* for measuring the lag: a position that the consumer has yet
-												 * to report */
+	XLogRecPtr	followed[RAFT_SENDER_STAGES];	/* for measuring the lag: a position that the
+												 * consumer has yet to report */
 	TimestampTz sent_at[RAFT_SENDER_STAGES];	/* when we sent that position */
 	StringInfoData message;
 	TimestampTz now;			/* when we last attended to the socket */

@@ -32,7 +32,8 @@ typedef enum Kind
 {
 	KIND_USER = 'u',			/* an origin that a user has created */
 	KIND_SUBSCRIPTION = 's',	/* the origin of the apply worker of this subscription */
-	KIND_NONE = 'n'				/* no name: the origin of a table's initial copy ends with that copy */
+	KIND_NONE = 'n'				/* no name: the origin of a table's initial copy ends with that
+								 * copy */
 } Kind;
 
 /* The origin of the transaction that this applier is about to commit. */

@@ -258,7 +258,10 @@ begin_batch(void)
 {
 	int			timeout_ms = Max(DeadlockTimeout / 2, 1);
 
-	/* LogicalRepApplyLoop() has pushed this error context entry, and keeps it as long as it applies anything. */
+	/*
+	 * LogicalRepApplyLoop() has pushed this error context entry, and keeps it as long as it
+	 * applies anything.
+	 */
 	if (standard_context == NULL)
 	{
 		standard_context = error_context_stack->callback;

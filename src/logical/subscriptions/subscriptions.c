@@ -182,7 +182,10 @@ raft_subscriptions_utility(const RaftUtility *call)
 		(IsA(statement, RenameStmt) &&
 		 ((RenameStmt *) statement)->renameType == OBJECT_SUBSCRIPTION);
 
-	/* Check now: an error at the commit would come after the publisher has created or dropped a slot. */
+	/*
+	 * Check now: an error at the commit would come after the publisher has created or dropped a
+	 * slot.
+	 */
 	if (is_ours && raft_replicates_database())
 		raft_catalog_check_ddl();
 	if (!is_ours || !raft_origins_are_replicated())

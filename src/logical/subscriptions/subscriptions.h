@@ -92,7 +92,8 @@ typedef enum RaftWorkerFailure
 	RAFT_FAILED_PARALLEL,		/* we have ended a parallel apply worker of the running apply
 								 * worker */
 	RAFT_FAILED_LARGE_COPY,		/* an initial copy was too large for the log; its slot still exists */
-	RAFT_FAILED_TOO_LARGE		/* a copy or a transaction was too large; nothing is left to clean up */
+	RAFT_FAILED_TOO_LARGE		/* a copy or a transaction was too large; nothing is left to clean
+								 * up */
 } RaftWorkerFailure;
 
 /* The part of a group's shared memory that holds the failures of subscriptions' workers. */

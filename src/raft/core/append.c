@@ -253,9 +253,10 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	election_defer(core, message->append.defer);
 
 	/*
-	 * Messages from the leader travel on another connection than ours to it.  So we may read the last heartbeat of
-	 * a killed leader after we have heard that our connection broke.  As long as the leader accepts no new
-	 * connection, we keep the shortened election timer of election_leader_unreachable().
+	 * Messages from the leader travel on another connection than ours to it.  So we may read the
+	 * last heartbeat of a killed leader after we have heard that our connection broke.  As long as
+	 * the leader accepts no new connection, we keep the shortened election timer of
+	 * election_leader_unreachable().
 	 */
 	if (core->event->u.receive.sender_is_down)
 		election_leader_unreachable(core);

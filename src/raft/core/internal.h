@@ -65,8 +65,8 @@ typedef struct RaftRemoval
 {
 	RaftIndex	config;			/* log index of the configuration that removed the member */
 	RaftTime	until;			/* when the leader gives up telling it */
-	uint64_t	round;			/* round number of the first append that said that the removal is committed; 0 =
-								 * none yet */
+	uint64_t	round;			/* round number of the first append that said that the removal is
+								 * committed; 0 = none yet */
 } RaftRemoval;
 
 /*
@@ -96,42 +96,47 @@ typedef struct RaftProgress
 	RaftNodeId	id;
 	uint8_t		flags;			/* RAFT_MEMBER_* in the active configuration; 0 = removed */
 	RaftProgressState state;
-	RaftIndex	match;			/* the peer's log is durable, and equal to ours, up to here; never goes back */
+	RaftIndex	match;			/* the peer's log is durable, and equal to ours, up to here; never
+								 * goes back */
 	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
 	bool		probing;		/* in state PROBE: true while we wait for the answer to an append */
-	bool		more;			/* true if a later tick must send more entries, because the peer is batched, or
-								 * the step has hit its limit */
+	bool		more;			/* true if a later tick must send more entries, because the peer is
+								 * batched, or the step has hit its limit */
 	bool		batched;		/* true if the last commit did not need this peer (see batching.c) */
 	RaftTime	sent_all;		/* when we last sent it our newest entry */
-	RaftTime	clients_until;	/* the peer has clients of its own, and is not batched before this time */
-	uint64_t	session;		/* we ignore answers to rounds before this one, which may have come from the
-								 * member's former log */
+	RaftTime	clients_until;	/* the peer has clients of its own, and is not batched before this
+								 * time */
+	uint64_t	session;		/* we ignore answers to rounds before this one, which may have come
+								 * from the member's former log */
 	uint64_t	min_round;		/* we ignore rejections of rounds before this one, as stale */
-	RaftIndex	confirmed;		/* "match" when min_round was set; no answer to a newer round may reject that
-								 * entry */
-	bool		lost;			/* true if it has rejected that entry anyway, and so has lost entries */
-	uint64_t	room;			/* bytes of entries that its log can take after those it has received */
+	RaftIndex	confirmed;		/* "match" when min_round was set; no answer to a newer round may
+								 * reject that entry */
+	bool		lost;			/* true if it has rejected that entry anyway, and so has lost
+								 * entries */
+	uint64_t	room;			/* bytes of entries that its log can take after those it has
+								 * received */
 	RaftIndex	told_commit;	/* newest commit index sent to it */
 	RaftTime	sent;			/* time of the last message to it */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
-	RaftIndex	goal;			/* we measure catching up in rounds; this one ends when "match" reaches this log
-								 * index */
+	RaftIndex	goal;			/* we measure catching up in rounds; this one ends when "match"
+								 * reaches this log index */
 	RaftTime	goal_set;		/* when that round started; "goal" was our last log index then */
 	bool		kept_up;		/* true if the previous round took less than an election timeout */
 	uint64_t	priority;		/* the peer's priority, from its last answer */
 	RaftIndex	applied;		/* its applied index, likewise */
 	RaftHealth	health;			/* its health, likewise */
 	uint64_t	unreached;		/* mask of the members that it cannot reach, likewise */
-	RaftTime	fit_since;		/* since when the peer has been preferable to us as the leader, and able to
-								 * lead; 0 = it is not */
+	RaftTime	fit_since;		/* since when the peer has been preferable to us as the leader, and
+								 * able to lead; 0 = it is not */
 	uint32_t	failures;		/* number of transfers to this peer that have failed */
 	uint64_t	answered;		/* round of the newest append that it has answered */
-	uint64_t	asked_round;	/* round of the append that asked it for a lease; 0 = none is unanswered */
+	uint64_t	asked_round;	/* round of the append that asked it for a lease; 0 = none is
+								 * unanswered */
 	RaftTime	asked_until;	/* end of that lease, by our clock */
 	RaftTime	granted_until;	/* the peer will vote for no other node before this time */
 	RaftReads	reads;
-	RaftWindow	forwarded;		/* proposals that it has forwarded; kept for the whole term, whatever happens to
-								 * its log */
+	RaftWindow	forwarded;		/* proposals that it has forwarded; kept for the whole term,
+								 * whatever happens to its log */
 	RaftRemoval removal;		/* used if the member was removed */
 	RaftInflight inflight;
 } RaftProgress;
@@ -140,8 +145,8 @@ typedef struct RaftProgress
 typedef struct RaftPending
 {
 	RaftOp		op;
-	RaftIndex	first;			/* it has appended first ..  last; first > last if it has appended nothing, or
-								 * that was truncated since */
+	RaftIndex	first;			/* it has appended first ..  last; first > last if it has appended
+								 * nothing, or that was truncated since */
 	RaftIndex	last;
 	RaftTime	started;		/* start of disk_timeout for the writes in this array element */
 } RaftPending;
@@ -200,11 +205,12 @@ struct RaftCore
 
 	/* hard state: must be durable before any message that depends on it is sent */
 	RaftTerm	term;			/* never goes back */
-	RaftNodeId	vote;			/* whom we have voted for in this term; once set, it remains until the next term */
+	RaftNodeId	vote;			/* whom we have voted for in this term; once set, it remains until
+								 * the next term */
 	bool		hard_dirty;		/* term or vote changed, and no write contains the change yet */
 	RaftOp		term_op;		/* number of the write that contains term and vote */
-	RaftTime	lease_length;	/* longest lease that we have granted and that may not be over yet; part of the
-								 * hard state */
+	RaftTime	lease_length;	/* longest lease that we have granted and that may not be over yet;
+								 * part of the hard state */
 	RaftTime	granted_until;	/* we give no vote before this time, unless a leader asks for that */
 
 	RaftRole	role;
@@ -218,15 +224,16 @@ struct RaftCore
 	RaftIndex	told_ready;
 	RaftIndex	visible;		/* last applied log index; <= min(commit, durable) */
 	RaftIndex	applied;		/* last log index that is durably applied; <= visible */
-	RaftIndex	floor;			/* every member is known to have the entries up to here durably; <= commit */
-	RaftIndex	awaited;		/* a client waits until a majority has applied this entry (see remote_apply.c);
-								 * <= commit */
+	RaftIndex	floor;			/* every member is known to have the entries up to here durably; <=
+								 * commit */
+	RaftIndex	awaited;		/* a client waits until a majority has applied this entry (see
+								 * remote_apply.c); <= commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	bool		unavailable;	/* the host could not serve clients */
 	bool		starting;		/* true if the host prepares to lead; from RAFT_EVENT_APPLIED */
 	RaftHealth	indexes;		/* state of the host's index builds, likewise */
-	uint64_t	unreached;		/* mask of the members that the host could not reach when the last append
-								 * arrived */
+	uint64_t	unreached;		/* mask of the members that the host could not reach when the last
+								 * append arrived */
 	RaftReplay	replay;
 
 	/* configurations, ascending by index; the last one is active (§6) */
@@ -253,12 +260,13 @@ struct RaftCore
 	RaftTime	leader_contact; /* time of the leader's last message; 0 = never */
 	bool		leader_broken;	/* true if our connection to the leader has broken since then */
 	RaftTime	election_deadline;
-	RaftTime	defer_until;	/* until this time we let a healthier member campaign first; 0 = none */
+	RaftTime	defer_until;	/* until this time we let a healthier member campaign first; 0 =
+								 * none */
 	RaftIndex	verified;		/* entries up to here agree with the log of this term's leader */
 	uint64_t	accepted_round; /* round of that leader's last accepted append; 0 = none */
 	uint64_t	room;			/* bytes that the log can still take */
-	bool		blocked;		/* true if we could not store the last append, for another reason than its size
-								 * in bytes */
+	bool		blocked;		/* true if we could not store the last append, for another reason
+								 * than its size in bytes */
 
 	/* candidates */
 	uint64_t	round;			/* number of the last request; unique, also across restarts */
@@ -270,31 +278,33 @@ struct RaftCore
 	uint32_t	early_retries;	/* number of early retries since a leader was heard */
 
 	bool		transferred;	/* the leader has asked us to campaign */
-	bool		needed;			/* on a witness: true if the last candidate that asked for our vote is missing
-								 * entries of our log */
-	RaftTime	asked;			/* on a witness: when that candidate asked; initially, the time of our start */
+	bool		needed;			/* on a witness: true if the last candidate that asked for our vote
+								 * is missing entries of our log */
+	RaftTime	asked;			/* on a witness: when that candidate asked; initially, the time of
+								 * our start */
 	uint64_t	context;		/* context number of our host's newest read; never used twice */
 
 	/* leader */
 	RaftNodeId	successor;		/* the peer to which we are transferring the leadership; 0 = none */
-	RaftNodeId	planned;		/* the peer that should lead once the host has drained its clients; 0 = none */
+	RaftNodeId	planned;		/* the peer that should lead once the host has drained its clients;
+								 * 0 = none */
 	RaftTime	successor_until;	/* when we give up that transfer */
-	bool		successor_told; /* true if the successor has all entries, and we have told it to start an
-								 * election */
+	bool		successor_told; /* true if the successor has all entries, and we have told it to
+								 * start an election */
 	RaftTime	leader_since;
-	RaftIndex	first_of_term;	/* log index of our first entry, which follows everything that earlier leaders
-								 * committed */
+	RaftIndex	first_of_term;	/* log index of our first entry, which follows everything that
+								 * earlier leaders committed */
 	RaftUncommitted uncommitted;
-	bool		lease_ended;	/* true if we have asked another node to campaign in this term, and so must not
-								 * use a lease */
+	bool		lease_ended;	/* true if we have asked another node to campaign in this term, and
+								 * so must not use a lease */
 	RaftReads	reads;			/* the reads of our own host */
-	uint64_t	read_round;		/* answers to appends after this round confirm the reads that were asked; 0 = no
-								 * round is running */
+	uint64_t	read_round;		/* answers to appends after this round confirm the reads that were
+								 * asked; 0 = no round is running */
 	RaftIndex	read_index;		/* the read index for these reads */
 	RaftTime	notice_deadline;	/* when to tell idle peers of a commit; RAFT_NEVER = nothing to
 									 * tell */
-	uint32_t	n_progress;		/* length of "progress": the other members of the active configuration, and
-								 * removed ones */
+	uint32_t	n_progress;		/* length of "progress": the other members of the active
+								 * configuration, and removed ones */
 	RaftProgress progress[RAFT_MAX_MEMBERS];
 
 	RaftActions actions;

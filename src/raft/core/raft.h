@@ -116,11 +116,11 @@ typedef uint32_t RaftNodeId;	/* identity of a node, from 1; 0 = none */
 #define RAFT_MAX_INFLIGHT	64	/* upper bound of settings.max_inflight */
 #endif
 #ifndef RAFT_FORWARD_WINDOW
-#define RAFT_FORWARD_WINDOW	4096	/* how many serial numbers of each member we remember, to recognize resent
-									 * proposals; a multiple of 64 */
+#define RAFT_FORWARD_WINDOW	4096	/* how many serial numbers of each member we remember, to
+									 * recognize resent proposals; a multiple of 64 */
 #endif
-#define RAFT_MAX_CONFIGS	2	/* we keep the newest configuration, and the one that a truncation would bring
-								 * back */
+#define RAFT_MAX_CONFIGS	2	/* we keep the newest configuration, and the one that a truncation
+								 * would bring back */
 #define RAFT_MAX_MESSAGE_ENTRIES	8192	/* limit on the entries in one message */
 /* Size of an entry in the log and on the wire, without its data. */
 #define RAFT_ENTRY_OVERHEAD	68
@@ -170,7 +170,8 @@ typedef struct RaftEntry
 {
 	RaftTerm	term;
 	uint64_t	clock;			/* microseconds that the group has run, by monotonic clocks */
-	uint64_t	wall_clock;		/* the leader's wall clock, in microseconds since 1970; only for display */
+	uint64_t	wall_clock;		/* the leader's wall clock, in microseconds since 1970; only for
+								 * display */
 	RaftOrigin	origin;
 	uint8_t		kind;			/* RaftEntryKind, or one of the host's kinds */
 	uint32_t	size;			/* bytes of data */
@@ -188,7 +189,8 @@ typedef struct RaftRun
 #define RAFT_MEMBER_VOTER		0x01	/* votes in the current (incoming) configuration */
 #define RAFT_MEMBER_OUTGOING	0x02	/* votes in the outgoing one: joint consensus (§6) */
 #define RAFT_MEMBER_LEARNER		0x04	/* has no vote; together with VOTER: will become a learner */
-#define RAFT_MEMBER_WITNESS		0x08	/* stores only the log, and leads only until another member can */
+#define RAFT_MEMBER_WITNESS		0x08	/* stores only the log, and leads only until another member
+										 * can */
 /* Planned configuration changes, which only the host interprets. */
 #define RAFT_MEMBER_JOINING		0x10	/* a learner that becomes a voter once it has caught up */
 #define RAFT_MEMBER_LEAVING		0x20	/* loses its vote once the JOINING members have theirs */
@@ -251,10 +253,12 @@ typedef enum RaftMessageType
 	RAFT_MSG_REJECTED = 7,		/* answer to APPEND: they do not */
 	RAFT_MSG_NEWER_TERM = 8,	/* answer to a request of an older term */
 	RAFT_MSG_TRANSFER = 9,		/* from the leader: you have all entries, start an election now */
-	RAFT_MSG_READ = 10,			/* asks the leader for a read index; "round" is the read's context number */
+	RAFT_MSG_READ = 10,			/* asks the leader for a read index; "round" is the read's context
+								 * number */
 	RAFT_MSG_READ_INDEX = 11,	/* answer to READ */
 	RAFT_MSG_FORWARD = 12,		/* proposals for the leader of this very term */
-	RAFT_MSG_FORWARD_REFUSED = 13	/* answer to FORWARD, if the leader has not appended the entries */
+	RAFT_MSG_FORWARD_REFUSED = 13	/* answer to FORWARD, if the leader has not appended the
+									 * entries */
 } RaftMessageType;
 #define RAFT_MSG_TYPE_MAX 13
 
@@ -272,10 +276,12 @@ typedef struct RaftMessage
 	RaftMessageType type;
 	RaftNodeId	from;
 	RaftNodeId	to;
-	uint32_t	n_entries;		/* number of entries in an APPEND (from previous + 1 on) or a FORWARD */
+	uint32_t	n_entries;		/* number of entries in an APPEND (from previous + 1 on) or a
+								 * FORWARD */
 	uint64_t	boot;			/* sender's boot count */
 	RaftTerm	term;			/* sender's current term */
-	uint64_t	round;			/* in a request, a number unique to the sender; in a reply, that of the request */
+	uint64_t	round;			/* in a request, a number unique to the sender; in a reply, that of
+								 * the request */
 	union
 	{
 		/* must be the largest body: an initializer that names no body then clears all bytes */
@@ -288,16 +294,16 @@ typedef struct RaftMessage
 			RaftIndex	first;	/* first index in the leader's log, <= previous + 1 */
 			RaftTime	lease;	/* do not vote for others for this long from now on; 0 = no lease */
 			RaftIndex	awaited;	/* report at once when you apply entries up to this one */
-			RaftNodeId	source; /* a member that has applied the entry at which you are stuck, and could give
-								 * you a Raft snapshot; 0 = none */
+			RaftNodeId	source; /* a member that has applied the entry at which you are stuck, and
+								 * could give you a Raft snapshot; 0 = none */
 			bool		defer;	/* if the leader fails, let a healthier member campaign first */
 		}			append;
 		struct
 		{
 			RaftIndex	last;	/* last index of the candidate's log */
 			RaftTerm	last_term;	/* term of that entry */
-			bool		transfer;	/* true if the leader has asked for this election, so that voters may vote
-									 * although they hear that leader */
+			bool		transfer;	/* true if the leader has asked for this election, so that
+									 * voters may vote although they hear that leader */
 		}			ask;		/* PREVOTE, VOTE */
 		struct
 		{
@@ -307,7 +313,8 @@ typedef struct RaftMessage
 		{
 			RaftIndex	match;
 			RaftIndex	received;
-			uint64_t	room;	/* free bytes in the sender's log; RAFT_ROOM_ENOUGH = no limit, or not known */
+			uint64_t	room;	/* free bytes in the sender's log; RAFT_ROOM_ENOUGH = no limit, or
+								 * not known */
 			uint64_t	priority;	/* as in RaftSettings */
 			RaftIndex	applied;	/* last entry whose effects can be read on the sender */
 			uint64_t	unreached;	/* mask of the members that the sender cannot reach */
@@ -323,7 +330,8 @@ typedef struct RaftMessage
 		}			rejected;
 		struct
 		{
-			bool		resigned;	/* true if the sender has stepped down, so that you may be missing entries */
+			bool		resigned;	/* true if the sender has stepped down, so that you may be
+									 * missing entries */
 		}			transfer;
 		struct
 		{
@@ -334,9 +342,9 @@ typedef struct RaftMessage
 			uint32_t	reason; /* a RaftRefusal */
 		}			forward_refused;
 	};
-	const RaftEntry *entries;	/* In a received message, its entries.  In a FORWARD to be sent, those of the
-								 * event, whose term and records the host adds.  NULL in an APPEND to be sent:
-								 * the host takes them from its log. */
+	const RaftEntry *entries;	/* In a received message, its entries.  In a FORWARD to be sent,
+								 * those of the event, whose term and records the host adds.  NULL
+								 * in an APPEND to be sent: the host takes them from its log. */
 } RaftMessage;
 
 /* The settings of a core. Intervals are in microseconds, sizes in bytes. */
@@ -345,18 +353,20 @@ typedef struct RaftSettings
 	RaftTime	heartbeat_interval; /* leader: sends something to each peer at least this often */
 	RaftTime	election_timeout;	/* a follower waits this long, plus a random delay */
 	RaftTime	commit_notice;	/* leader: tells an idle peer of a commit after this time */
-	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, unless it has only one */
+	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, unless it has only
+									 * one */
 	uint32_t	max_inflight;	/* unanswered appends per peer, 1..RAFT_MAX_INFLIGHT */
 	uint32_t	max_inflight_bytes;
-	RaftTime	disk_timeout;	/* a leader whose write takes longer than this steps down, if a peer has been
-								 * faster; 0 = never */
-	uint32_t	priority;		/* a leader transfers the leadership to a member with a higher priority */
-	uint32_t	urgent_priority;	/* leader: a member with at least this priority takes over after only a
-									 * short wait; 0 = none does */
+	RaftTime	disk_timeout;	/* a leader whose write takes longer than this steps down, if a
+								 * peer has been faster; 0 = never */
+	uint32_t	priority;		/* a leader transfers the leadership to a member with a higher
+								 * priority */
+	uint32_t	urgent_priority;	/* leader: a member with at least this priority takes over
+									 * after only a short wait; 0 = none does */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that
 								 * reads cost no messages; 0 = no leases; <= election_timeout */
-	RaftTime	batch_delay;	/* leader: collects entries this long for peers that commits do not need
-								 * (batching.c) */
+	RaftTime	batch_delay;	/* leader: collects entries this long for peers that commits do not
+								 * need (batching.c) */
 	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
 	bool		drains;			/* true if the host chooses when to begin a planned transfer; see
 								 * RaftStatus.planned */
@@ -395,7 +405,8 @@ typedef enum RaftEventType
 	RAFT_EVENT_PEER_UNREACHABLE,	/* the connection to a peer broke or was refused; not for lost
 									 * messages */
 	RAFT_EVENT_SETTINGS,		/* the settings have changed */
-	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader transfers the leadership at once */
+	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader transfers the leadership at
+								 * once */
 	RAFT_EVENT_TRANSFER,		/* transfer leadership to a peer; 0 = to the best one */
 	RAFT_EVENT_READ,			/* clients want to read what has been committed by now */
 	RAFT_EVENT_FORWARD			/* proposals for the leader that this node follows, all or none */
@@ -411,7 +422,8 @@ typedef struct RaftBoot
 	RaftIndex	applied;		/* durably applied, <= commit */
 	const RaftRun *runs;		/* the terms of first..last, as ascending runs */
 	uint32_t	n_runs;
-	const RaftConfig *configs;	/* the newest configurations, ascending; the first may precede the log */
+	const RaftConfig *configs;	/* the newest configurations, ascending; the first may precede the
+								 * log */
 	uint32_t	n_configs;		/* 1..RAFT_MAX_CONFIGS */
 	RaftTime	lease_length;	/* as in the last write */
 } RaftBoot;
@@ -455,21 +467,22 @@ typedef struct RaftEvent
 			bool		stuck;	/* the entry after "visible" fails again and again */
 			bool		unavailable;	/* the host could not serve clients */
 			bool		starting;	/* the host has applied the log, and prepares to lead */
-			RaftHealth	indexes;	/* state of the host's index builds: RAFT_HEALTHY, RAFT_INDEX_FAILED or
-									 * RAFT_INDEXING */
+			RaftHealth	indexes;	/* state of the host's index builds: RAFT_HEALTHY,
+									 * RAFT_INDEX_FAILED or RAFT_INDEXING */
 			RaftIndex	awaited;	/* a client waits until a majority has applied this entry */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;
 		RaftNodeId	peer;
 		const RaftSettings *settings;
-		uint64_t	context;	/* for READ: a number that identifies the read, higher than all before; the
-								 * first one is above RaftInit.boot << 32 */
+		uint64_t	context;	/* for READ: a number that identifies the read, higher than all
+								 * before; the first one is above RaftInit.boot << 32 */
 		struct
 		{
 			const RaftEntry *entries;	/* as in a proposal; every one has an origin */
 			uint32_t	n_entries;
-			RaftTerm	term;	/* the term in which the entries were first forwarded; must be the current one */
+			RaftTerm	term;	/* the term in which the entries were first forwarded; must be the
+								 * current one */
 		}			forward;
 	}			u;
 } RaftEvent;
@@ -483,8 +496,8 @@ typedef enum RaftActionType
 	RAFT_ACTION_REFUSED,
 	RAFT_ACTION_ROLE,
 	RAFT_ACTION_PEER_LOST,
-	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated for as long as that
-									 * lasts */
+	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated for as long
+									 * as that lasts */
 	RAFT_ACTION_TRANSFER,
 	RAFT_ACTION_READ,
 	RAFT_ACTION_FORWARD_REFUSED,
@@ -504,8 +517,8 @@ typedef struct RaftWrite
 	RaftOp		op;
 	RaftTerm	term;
 	RaftNodeId	vote;
-	RaftIndex	base;			/* if not 0, drop all entries and continue after this log index, the last one in
-								 * the event's Raft snapshot */
+	RaftIndex	base;			/* if not 0, drop all entries and continue after this log index,
+								 * the last one in the event's Raft snapshot */
 	RaftIndex	truncate_from;	/* drop the entries from this one on; 0 = none */
 	RaftWriteSource source;
 	uint32_t	skip;			/* RAFT_WRITE_EVENT: number of entries of the event to skip */
@@ -526,10 +539,11 @@ typedef enum RaftRefusal
 								 * again, here or on the new leader */
 	RAFT_REFUSED_SUCCESSOR,		/* TRANSFER: the peer cannot become leader, or no peer can */
 	RAFT_REFUSED_SIZE,			/* FORWARD: the entries exceed max_batch_bytes: pass fewer */
-	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not be appended
-								 * in this term */
+	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not
+								 * be appended in this term */
 	RAFT_REFUSED_STRANGER,		/* FORWARD: the leader does not know this node as a member */
-	RAFT_REFUSED_LATE			/* FORWARD: a serial number is too old to tell whether it was appended */
+	RAFT_REFUSED_LATE			/* FORWARD: a serial number is too old to tell whether it was
+								 * appended */
 } RaftRefusal;
 #define RAFT_REFUSAL_MAX RAFT_REFUSED_LATE
 
@@ -565,8 +579,8 @@ typedef struct RaftAction
 			RaftRole	from;
 			RaftRole	to;
 			RaftTerm	term;
-			RaftNodeId	leader; /* 0 = unknown; the action is also reported if only this has changed, and after
-								 * BOOT */
+			RaftNodeId	leader; /* 0 = unknown; the action is also reported if only this has
+								 * changed, and after BOOT */
 		}			role;
 		struct
 		{
@@ -576,8 +590,8 @@ typedef struct RaftAction
 		}			lost;
 		struct
 		{
-			RaftNodeId	from;	/* a possible source of the Raft snapshot; any other node with a recent state
-								 * machine will do */
+			RaftNodeId	from;	/* a possible source of the Raft snapshot; any other node with a
+								 * recent state machine will do */
 			RaftIndex	at_least;	/* the snapshot must contain this entry */
 			bool		stuck;	/* true if our log has that entry, but the applier is stuck there */
 		}			needed;
@@ -593,12 +607,13 @@ typedef struct RaftAction
 		struct
 		{
 			uint64_t	round;	/* round number of the RAFT_MSG_FORWARD that was sent */
-			RaftRefusal reason; /* with RAFT_REFUSED_FULL, none of its entries was or will be appended;
-								 * otherwise a duplicate may have been */
+			RaftRefusal reason; /* with RAFT_REFUSED_FULL, none of its entries was or will be
+								 * appended; otherwise a duplicate may have been */
 		}			forward_refused;
 		struct
 		{
-			RaftIndex	index;	/* log index of the new active configuration; see raft_core_status() */
+			RaftIndex	index;	/* log index of the new active configuration; see
+								 * raft_core_status() */
 			RaftTerm	term;	/* 0 = the entry was dropped */
 		}			config;
 	}			u;
@@ -653,12 +668,13 @@ typedef struct RaftStatus
 	RaftIndex	applied;		/* durably applied; witness: entries up to here can be dropped */
 	RaftIndex	floor;			/* no member needs the entries up to here any more */
 	RaftIndex	awaited;		/* a client of a leader waits until this entry is applied */
-	RaftIndex	remote_applied; /* leader: last entry that a majority has applied; see remote_apply_index() */
+	RaftIndex	remote_applied; /* leader: last entry that a majority has applied; see
+								 * remote_apply_index() */
 	bool		removed;		/* true if this node's removal from the group is committed */
 	bool		witness;		/* this node has no data */
 	RaftHealth	health;
-	RaftNodeId	planned;		/* leader: the peer to which the core wants to transfer the leadership, once the
-								 * host sends RAFT_EVENT_TRANSFER; 0 = none */
+	RaftNodeId	planned;		/* leader: the peer to which the core wants to transfer the
+								 * leadership, once the host sends RAFT_EVENT_TRANSFER; 0 = none */
 	bool		may_configure;	/* leader: a configuration can be proposed now */
 	uint32_t	n_runs;			/* term runs from first to last, <= RAFT_MAX_RUNS */
 	bool		runs_full;		/* no room for another term: until entries are dropped, this node
@@ -666,8 +682,8 @@ typedef struct RaftStatus
 	RaftOp		written;		/* number of the last write started */
 	RaftOp		synced;			/* number of the last write reported as durable */
 	bool		has_quorum;		/* leader: heard a quorum recently; follower: has a leader */
-	bool		quorum_needs_snapshot;	/* leader: that quorum includes a peer that cannot store entries until
-										 * it has installed a Raft snapshot */
+	bool		quorum_needs_snapshot;	/* leader: that quorum includes a peer that cannot store
+										 * entries until it has installed a Raft snapshot */
 	RaftTime	leader_contact; /* time of the leader's last message */
 	RaftTime	quorum_contact; /* leader: when a quorum was last heard; otherwise 0 */
 	RaftTime	lease_until;	/* leader: no other node can lead before this time; 0 = no lease */

@@ -418,8 +418,9 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	progress_probe(core, progress, guess + 1);
 
 	/*
-	 * The peer has our entry there.  So it is missing only later ones, which were lost, or are late because the
-	 * network has reordered them.  Send them without waiting for the answer to a probe.
+	 * The peer has our entry there.  So it is missing only later ones, which were lost, or are
+	 * late because the network has reordered them.  Send them without waiting for the answer to a
+	 * probe.
 	 */
 	if (guess == hint && trail_term_at(&core->trail, guess) == hint_term)
 		progress_replicate(core, progress);

@@ -55,8 +55,9 @@ start_write(RaftCore *core, const RaftWrite *what)
 	}
 
 	/*
-	 * If the array of pending writes is full, two writes share its last element.  We then learn that the earlier
-	 * one is durable only together with the later one, which is late but never wrong.
+	 * If the array of pending writes is full, two writes share its last element.  We then learn
+	 * that the earlier one is durable only together with the later one, which is late but never
+	 * wrong.
 	 */
 	if (core->n_pending == RAFT_LIMIT_PENDING)
 		core->n_pending--;

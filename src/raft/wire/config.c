@@ -32,8 +32,8 @@ is_valid_kind(uint8_t flags)
 		case RAFT_MEMBER_LEARNER | RAFT_MEMBER_JOINING:
 		case RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING:
 		case RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | RAFT_MEMBER_LEARNER:
-			return (flags & RAFT_MEMBER_OUTGOING) == 0; /* a member keeps these flags only until the joint
-														 * configuration */
+			return (flags & RAFT_MEMBER_OUTGOING) == 0; /* a member keeps these flags only until
+														 * the joint configuration */
 	}
 	return false;
 }

@@ -358,7 +358,7 @@ raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
  */
 static void
 report_blocker(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message,
-	   const char *hint)
+			   const char *hint)
 {
 	StringInfoData text;
 
@@ -418,7 +418,7 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		blocker->canceled_at = raft_now();
 		blocker->terminated = false;
 		report_blocker(group, wait, reason,
-			   psprintf("canceling process %d, which blocks the Raft applier", pid), NULL);
+					   psprintf("canceling process %d, which blocks the Raft applier", pid), NULL);
 		if (watch->may_fail(pid) && !raft_order_is_waiting(group, pid))
 			raft_signal_lock_conflict(proc, pid);
 		else
@@ -429,7 +429,7 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 	{
 		blocker->terminated = true;
 		report_blocker(group, wait, reason,
-			   psprintf("terminating process %d, which blocks the Raft applier", pid), NULL);
+					   psprintf("terminating process %d, which blocks the Raft applier", pid), NULL);
 		(void) kill(pid, SIGTERM);
 	}
 }
@@ -457,7 +457,7 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 		{
 			watch->reported = true;
 			report_blocker(group, wait, reason, "a prepared transaction blocks the Raft applier",
-				   "Commit it or roll it back: see pg_prepared_xacts.");
+						   "Commit it or roll it back: see pg_prepared_xacts.");
 		}
 	}
 }

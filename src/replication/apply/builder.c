@@ -255,8 +255,8 @@ try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
 	else
 		(void) raft_job_attempt(group, job, record_failure, unbuilt, error);
 	ConditionVariableBroadcast(&group->state_cv);	/* wake writers that wait for the index */
-	raft_group_wake(group, RAFT_WORKER_APPLIER);	/* the applier may have postponed a write for this index,
-													 * too */
+	raft_group_wake(group, RAFT_WORKER_APPLIER);	/* the applier may have postponed a write for
+													 * this index, too */
 	return outcome;
 }
 

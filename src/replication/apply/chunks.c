@@ -103,7 +103,8 @@ has_more(RaftChunkReader *reader)
 			report_damaged(reader);
 		reader->next = (const char *) entry.data + RAFT_CHUNK_HEAD;
 		reader->rest = entry.size - RAFT_CHUNK_HEAD;
-		if (reader->n_chunks != 0)	/* the number of chunks is known only once the transaction has committed */
+		if (reader->n_chunks != 0)	/* the number of chunks is known only once the transaction has
+									 * committed */
 			raft_applying_advance(raft_group_find_unlocked(MyDatabaseId), entry.size,
 								  reader->rest * (reader->n_chunks - reader->loaded.number + 1));
 	}

@@ -59,7 +59,8 @@ raft_execute_with_result(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	ResourceOwner owner = CurrentResourceOwner;
 	ErrorData  *volatile error = NULL;
 
-	if (run->call == NULL)		/* otherwise we have done so for an earlier command of this transaction */
+	if (run->call == NULL)		/* otherwise we have done so for an earlier command of this
+								 * transaction */
 		notice_ddl();
 	if (!run->careful)
 	{

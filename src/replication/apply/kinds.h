@@ -20,7 +20,8 @@ typedef enum RaftEventsKind
 	RAFT_EVENTS_PADDING,		/* the entry is a RAFT_ENTRY_PADDING */
 	RAFT_EVENTS_MESSAGE,		/* the entry is a RAFT_ENTRY_MESSAGE */
 	RAFT_EVENTS_AS_LOGGED,
-	RAFT_EVENTS_WITH_ORIGIN		/* the leader's transaction had a replication origin, which ours may not have */
+	RAFT_EVENTS_WITH_ORIGIN		/* the leader's transaction had a replication origin, which ours
+								 * may not have */
 } RaftEventsKind;
 
 /*
@@ -37,9 +38,11 @@ typedef struct RaftBatchRun
 								 * transaction's entry to the next */
 	bool		has_defined;	/* has an entry had DDL, including changes of roles? Then the
 								 * applier commits at the end of that entry's commit group */
-	RaftEventsKind events;		/* what the last transaction's entry means to the consumer of a failover slot */
+	RaftEventsKind events;		/* what the last transaction's entry means to the consumer of a
+								 * failover slot */
 	uint32		padding;		/* number of padding entries, from the entry's RAFT_SEGMENT_PADDING */
-	RaftSegment origin;			/* that entry's RAFT_SEGMENT_ORIGIN, if we commit with that origin; else empty */
+	RaftSegment origin;			/* that entry's RAFT_SEGMENT_ORIGIN, if we commit with that origin;
+								 * else empty */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
@@ -172,8 +175,8 @@ typedef struct RaftSegments
 								 * and is to be freed when the next segment is read; else NULL */
 
 	/*
-	 * If set, this is called when "entry" is used up.  It replaces "entry" with the next one, or returns
-	 * false if there is none.
+	 * If set, this is called when "entry" is used up.  It replaces "entry" with the next one, or
+	 * returns false if there is none.
 	 */
 	bool		(*refill) (struct RaftSegments *segments);
 } RaftSegments;

@@ -413,8 +413,8 @@ apply_transaction(RaftParallel *shared)
 	apply_streamed_rows(run.begun);
 	(void) await_chunk(PG_UINT32_MAX);
 	raft_yield_like_autovacuum(false);
-	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);	/* from now on, blockers.c ends whoever
-																		 * blocks us */
+	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);	/* from now on, blockers.c
+																		 * ends whoever blocks us */
 	apply_entry(pg_atomic_read_u64(&shared->entry), shared->stored);
 	raft_session_commit();
 	pg_atomic_write_u64(&shared->commit_end, XactLastCommitEnd);

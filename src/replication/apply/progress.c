@@ -63,7 +63,10 @@ prepare_fence(Applier *applier, RaftTerm term)
 	{
 		raft_session_begin();
 
-		/* Skip this during an adoption: no other node can have handed out values of that database yet. */
+		/*
+		 * Skip this during an adoption: no other node can have handed out values of that database
+		 * yet.
+		 */
 		if (!raft_group_is_adopting(applier->group))
 			raft_sequences_skip();
 		raft_catalog_skip_oids();
@@ -155,8 +158,8 @@ raft_applier_publish_batch(Applier *applier, const RaftBatch *batch)
 	}
 
 	/*
-	 * Do this before we publish the index: the leader must not see an entry as applied before it learns of
-	 * that entry's unbuilt indexes.
+	 * Do this before we publish the index: the leader must not see an entry as applied before it
+	 * learns of that entry's unbuilt indexes.
 	 */
 	raft_maintenance_request(group);
 	(void) raft_applier_publish_applied(applier, applier->applied);
@@ -214,7 +217,10 @@ raft_applier_check_durable(Applier *applier)
 	durable = applier->newest.end <= flushed ? applier->newest.index : applier->oldest.index;
 	raft_assert(durable <= applier->stored);
 
-	/* The log may drop entries up to "durable", so the commit that has their effects must be on disk. */
+	/*
+	 * The log may drop entries up to "durable", so the commit that has their effects must be on
+	 * disk.
+	 */
 	Assert(!XLogNeedsFlush(durable == applier->oldest.index ? applier->oldest.end : applier->newest.end));
 	raft_group_advance_durable(applier->group, durable);
 	applier->oldest = applier->newest;

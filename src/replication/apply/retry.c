@@ -106,7 +106,10 @@ raft_retry_schedule(Applier *applier)
 	raft_copy_text(applier->status.last_error, sizeof(applier->status.last_error), error->message);
 	raft_group_set_applier(applier->group, &applier->status);
 
-	/* The cause may be an outdated cache, so we retry in a new process before the node is considered stuck. */
+	/*
+	 * The cause may be an outdated cache, so we retry in a new process before the node is
+	 * considered stuck.
+	 */
 	if (raft_applying_failed(applier->group))
 		raft_applier_restart(applier);
 

@@ -320,7 +320,10 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 		call->funcid = find_function(replacements[i].name);
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 
-			/* Before PostgreSQL 17, the originals do not have the arguments "flush" and "failover". */
+			/*
+			 * Before PostgreSQL 17, the originals do not have the arguments "flush" and
+			 * "failover".
+			 */
 			call->args = lappend(call->args, makeBoolConst(false, false));
 		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
 			rename_standbys(request->root->parse);

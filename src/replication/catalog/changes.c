@@ -282,8 +282,8 @@ bucket_of(HTAB *buckets, const RaftChange *change)
 	Bucket	   *bucket;
 
 	/*
-	 * For pg_shdepend, also hash the role.  The checksum leaves out roles, so all grantees of an object
-	 * would otherwise share a bucket.
+	 * For pg_shdepend, also hash the role.  The checksum leaves out roles, so all grantees of an
+	 * object would otherwise share a bucket.
 	 */
 	if (change->catalog->oid == SharedDependRelationId)
 		checksum += RAFT_FORM(pg_shdepend, change->row)->refobjid;

@@ -347,8 +347,8 @@ decide_index_or_toast(Relations *relations, RaftFileChange *change, Oid table)
 	if (whole != NULL && !OidIsValid(whole->file_source))
 	{
 		/*
-		 * Mark the index as rebuilt, so that other nodes build it last and can store its table's rows first
-		 * (table_order.c).
+		 * Mark the index as rebuilt, so that other nodes build it last and can store its table's
+		 * rows first (table_order.c).
 		 */
 		change->is_rebuilt = NEW_FORM(change)->relkind == RELKIND_INDEX && is_sent_whole(whole) &&
 			must_rebuild(change->oid);

@@ -36,8 +36,8 @@ typedef struct RaftFileChange
 								 * both written and CLUSTERed it */
 	bool		is_rebuilt;		/* true for a rebuilt index that other nodes must rebuild before
 								 * they use it again */
-	bool		is_reindexed;	/* true for a rebuilt index that other nodes rebuild in the background, and use
-								 * until then */
+	bool		is_reindexed;	/* true for a rebuilt index that other nodes rebuild in the
+								 * background, and use until then */
 } RaftFileChange;
 
 /* --- while statements run --- */

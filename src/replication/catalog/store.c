@@ -111,7 +111,8 @@ struct RaftStore
 	List	   *statistics;		/* OIDs of the statistics objects whose pg_statistic_ext rows were
 								 * deleted */
 	List	   *subscriptions;	/* OIDs in the changed rows of pg_subscription */
-	List	   *synchronizing;	/* OIDs of the subscriptions in the changed rows of pg_subscription_rel */
+	List	   *synchronizing;	/* OIDs of the subscriptions in the changed rows of
+								 * pg_subscription_rel */
 	bool		has_login_trigger;	/* true if a login event trigger was inserted, so that
 									 * pg_database.dathasloginevt must be set */
 };
@@ -397,8 +398,8 @@ note_inserted(RaftStore *store, const RaftRow *row)
 	{
 		if (hints[i].catalog == catalog)
 			remember_oid(store, &store->hinted[i],
-					 DatumGetObjectId(raft_row_value(row->catalog, row->tuple, hints[i].relation,
-													 &isnull)));
+						 DatumGetObjectId(raft_row_value(row->catalog, row->tuple, hints[i].relation,
+														 &isnull)));
 	}
 	if (catalog == ConstraintRelationId)
 		remember_oid(store, &store->domains, RAFT_FORM(pg_constraint, row->tuple)->contypid);
@@ -593,8 +594,8 @@ raft_store_end(RaftStore *store)
 	if (store->has_login_trigger)
 	{
 		/*
-		 * This lock prevents EventTriggerOnLogin() from clearing dathasloginevt again before our new
-		 * trigger is visible to it.
+		 * This lock prevents EventTriggerOnLogin() from clearing dathasloginevt again before our
+		 * new trigger is visible to it.
 		 */
 		LockSharedObject(DatabaseRelationId, MyDatabaseId, 0, AccessExclusiveLock);
 		set_flag(DatabaseRelationId, DATABASEOID, MyDatabaseId,

@@ -16,8 +16,8 @@
 typedef struct RaftSubscriptionHooks
 {
 	/*
-	 * Called after another node's catalog rows for this subscription have been stored.  "only_tables" says
-	 * that they were rows of pg_subscription_rel.
+	 * Called after another node's catalog rows for this subscription have been stored.
+	 * "only_tables" says that they were rows of pg_subscription_rel.
 	 */
 	void		(*stored) (Oid subscription, bool only_tables);
 
@@ -25,8 +25,8 @@ typedef struct RaftSubscriptionHooks
 	void		(*lead) (void);
 
 	/*
-	 * Called when raft_start() is about to adopt this database.  Raises an ERROR if a subscription forbids
-	 * it.
+	 * Called when raft_start() is about to adopt this database.  Raises an ERROR if a subscription
+	 * forbids it.
 	 */
 	void		(*check_adoption) (void);
 
@@ -34,15 +34,21 @@ typedef struct RaftSubscriptionHooks
 	void		(*adopt) (void);
 
 	/*
-	 * Called when raft_leave() is about to drop the extension.  "is_last" is true if the group had no other
-	 * member.
+	 * Called when raft_leave() is about to drop the extension.  "is_last" is true if the group had
+	 * no other member.
 	 */
 	void		(*leave) (bool is_last);
 
-	/* Called when this server's copy of a database, which is not the current one, is about to be dropped. */
+	/*
+	 * Called when this server's copy of a database, which is not the current one, is about to be
+	 * dropped.
+	 */
 	void		(*drop_database) (Oid database);
 
-	/* Called when a session commits with a replication origin.  Appends the RAFT_SEGMENT_ORIGIN to its entry. */
+	/*
+	 * Called when a session commits with a replication origin.  Appends the RAFT_SEGMENT_ORIGIN to
+	 * its entry.
+	 */
 	void		(*encode_origin) (StringInfo out);
 
 	/*

@@ -168,8 +168,8 @@ temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
 	((Answer *) hash_search(known->answers, key, HASH_ENTER, NULL))->schema = schema;
 
 	/*
-	 * If the object's dependencies lead to no temporary schema, then all objects that search_dependencies() has
-	 * visited on the way are permanent, so cache that for each of them.
+	 * If the object's dependencies lead to no temporary schema, then all objects that
+	 * search_dependencies() has visited on the way are permanent, so cache that for each of them.
 	 */
 	hash_seq_init(&status, visited);
 	while ((answer = hash_seq_search(&status)) != NULL)

@@ -111,12 +111,13 @@ raft_upgrade_confirm(bool is_upgraded)
 {
 	RaftApplied applied;
 
-	raft_in_doubt_hooks->release_local_prepared();	/* needed because we are about to lock all tables */
+	raft_in_doubt_hooks->release_local_prepared();	/* needed because we are about to lock all
+													 * tables */
 
 	/*
-	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create them
-	 * again.  They get OIDs that other nodes do not have, so we treat a node as upgraded if any trigger was
-	 * missing.
+	 * pg_upgrade loses the capture triggers, because pg_dump leaves out internal triggers.  Create
+	 * them again.  They get OIDs that other nodes do not have, so we treat a node as upgraded if
+	 * any trigger was missing.
 	 */
 	foreach_oid(table, raft_tables_to_replicate())
 		is_upgraded |= raft_replicated_begin(table);

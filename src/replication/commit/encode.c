@@ -56,8 +56,8 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 		raft_catalog_encode_invalidations(stream);
 
 		/*
-		 * Wait for back pressure before we lock any sequence.  Otherwise a setval() would hold up other
-		 * commits during the wait.
+		 * Wait for back pressure before we lock any sequence.  Otherwise a setval() would hold up
+		 * other commits during the wait.
 		 */
 		raft_pressure_await(group);
 		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);

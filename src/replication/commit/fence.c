@@ -196,8 +196,8 @@ raft_fence_await(RaftGroup *group)
 	fence = raft_order_fence(group);
 
 	/*
-	 * If the node has been stopped but its workers are still exiting, report the same SQLSTATE as for a
-	 * stopped node.
+	 * If the node has been stopped but its workers are still exiting, report the same SQLSTATE as
+	 * for a stopped node.
 	 */
 	if (fence == RAFT_FENCE_RAISED && raft_my_group() == NULL)
 		ereport(ERROR,

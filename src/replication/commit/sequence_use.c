@@ -59,8 +59,8 @@ static struct
 	List	   *older;
 
 	/*
-	 * How many sequences of "older" we have passed to raft_fetched_add(), and what RaftFetched.listed was
-	 * before that.
+	 * How many sequences of "older" we have passed to raft_fetched_add(), and what
+	 * RaftFetched.listed was before that.
 	 */
 	int			n_added;
 	uint64		listed;
@@ -452,8 +452,8 @@ struct RaftFetched
 	uint64		added;			/* total number of OIDs ever added to the ring */
 	uint64		sent;			/* number of OIDs, from the first ever added, whose sequences a
 								 * committed transaction has sent */
-	uint64		listed;			/* number of OIDs, from the first ever added, that raft_fetched_list() has
-								 * returned */
+	uint64		listed;			/* number of OIDs, from the first ever added, that
+								 * raft_fetched_list() has returned */
 	Oid			ring[RING_SIZE];
 	uint16		hints[RING_HINTS];	/* where an OID with this hash was last stored in "ring" */
 };

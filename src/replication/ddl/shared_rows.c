@@ -47,7 +47,8 @@ typedef struct Search
 {
 	RaftSharedCatalog catalog;
 	HTAB	   *by_key;			/* the RaftSharedRow for each key */
-	List	   *rows;			/* the RaftSharedRows of "by_key", in the order in which they were found */
+	List	   *rows;			/* the RaftSharedRows of "by_key", in the order in which they were
+								 * found */
 } Search;
 
 /* RaftVersionVisitor that stores a copy of the tuple in the RaftSharedRow for its key. */

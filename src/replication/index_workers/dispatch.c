@@ -70,7 +70,8 @@ static struct
 {
 	bool		is_allowed;
 	bool		is_used;
-	double		cost;			/* time spent on the entries of delegated indexes, by the applier or by workers */
+	double		cost;			/* time spent on the entries of delegated indexes, by the applier
+								 * or by workers */
 	double		previous_cost;	/* "cost" of the last transaction */
 }			transaction;
 
@@ -119,8 +120,8 @@ begin_round(void)
 {
 	RaftTime	deadline;
 
-	transaction.is_used = true; /* set first, so that even running out of shared memory only makes us retry
-								 * without workers */
+	transaction.is_used = true; /* set first, so that even running out of shared memory only makes
+								 * us retry without workers */
 	if (pool == NULL && !create_pool())
 		return false;
 	if (try_begin_round())

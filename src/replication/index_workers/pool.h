@@ -58,7 +58,8 @@ typedef struct RaftPool
 	uint64		queued;			/* count of all jobs so far */
 	uint64		claimed;		/* count of those that a worker has claimed */
 	int64		backlog;		/* total cost of the unclaimed jobs */
-	int64		wake_at;		/* the goal of raft_pool_has_reached() for which the applier waits; -1 = none */
+	int64		wake_at;		/* the goal of raft_pool_has_reached() for which the applier waits;
+								 * -1 = none */
 	bool		has_failed;		/* a job will never be done */
 
 	/* sets of workers, with a bit for each */

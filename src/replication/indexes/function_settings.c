@@ -511,8 +511,8 @@ raft_index_settings_default(void)
 	appendStringInfoString(&out, server_defaults);
 
 	/*
-	 * A session has not called raft_index_settings_save_defaults().  But unlike in a worker, its reset
-	 * values are the server's defaults.
+	 * A session has not called raft_index_settings_save_defaults().  But unlike in a worker, its
+	 * reset values are the server's defaults.
 	 */
 	for (int j = 0; j < (int) lengthof(formats) && !raft_is_worker(); j++)
 		put_item(&out, formats[j][0], GetConfigOptionResetString(formats[j][0]));

@@ -215,7 +215,8 @@ catch_up(Rebuild *rebuild)
 	Bitmapset  *pages;
 
 	PushActiveSnapshot(GetLatestSnapshot());
-	find_written_pages(rebuild);	/* after taking the MVCC snapshot, so as to cover all that it sees */
+	find_written_pages(rebuild);	/* after taking the MVCC snapshot, so as to cover all that it
+									 * sees */
 	pages = rebuild->pages;
 	rebuild->pages = NULL;
 	for (int page = -1, n = 1; (page = bms_next_member(pages, page)) >= 0; n++)

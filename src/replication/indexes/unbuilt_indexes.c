@@ -34,7 +34,8 @@
 
 static bool has_new_unbuilt = false;	/* true if this process has marked an index as unbuilt
 										 * since raft_unbuilt_take_added() was last called */
-static bool has_new_constraint = false; /* like has_new_unbuilt, but only for a unique or exclusion index */
+static bool has_new_constraint = false; /* like has_new_unbuilt, but only for a unique or exclusion
+										 * index */
 
 HeapTuple
 raft_index_tuple_copy(Oid index)

@@ -71,7 +71,8 @@ typedef struct Need
 	Oid			root;			/* wait for indexes of this table and its descendants */
 	bool		only_constraints;	/* true = only unique and exclusion indexes */
 	const char *verb;			/* what the statement does, for "cannot %s table" */
-	RaftIndexFilter filter;		/* if not NULL, it chooses the indexes, instead of "root" and "only_constraints" */
+	RaftIndexFilter filter;		/* if not NULL, it chooses the indexes, instead of "root" and
+								 * "only_constraints" */
 } Need;
 
 /* Returns true if "table" is "root", or one of its partitions or inheritance descendants. */
@@ -232,21 +233,21 @@ check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, 
 
 	if (raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
 		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-			   psprintf("The last attempt to build it has failed: %s", row.error),
-			   "Remove the cause, drop the index, or transfer the leadership.");
+						 psprintf("The last attempt to build it has failed: %s", row.error),
+						 "Remove the cause, drop the index, or transfer the leadership.");
 	if (group == NULL || !raft_group_is_running(group))
 		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-			   "The node is not running.", "Call raft_start(), or use REINDEX.");
+						 "The node is not running.", "Call raft_start(), or use REINDEX.");
 	if (LockTimeout > 0 && waited >= (RaftTime) LockTimeout * 1000)
 		refuse_statement(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
-			   "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
+						 "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
 	builder = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
 	if (unbuilt->is_constraint && cancel_builder(builder))
 		return;
 	if (waited >= (RaftTime) DeadlockTimeout * 1000 &&
 		waits_for_us(builder, MAX_CHAIN))
 		refuse_statement(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
-			   "The worker that builds it waits for this transaction.", "Retry the transaction.");
+						 "The worker that builds it waits for this transaction.", "Retry the transaction.");
 }
 
 /*
@@ -352,7 +353,7 @@ raft_indexes_check_written(Oid table)
 
 	if (OidIsValid(unbuilt.index))
 		refuse_statement("write", &unbuilt, ERRCODE_T_R_SERIALIZATION_FAILURE,
-			   "Rows were written without a check of its constraint.", "Retry the transaction.");
+						 "Rows were written without a check of its constraint.", "Retry the transaction.");
 }
 
 /* Returns true if any index is unbuilt, not counting those whose last build has failed. */
@@ -397,7 +398,8 @@ delay_dump(void)
 		   (raft_wait_timeout_ms == 0 ||
 			raft_now() - start < (RaftTime) raft_wait_timeout_ms * 1000))
 	{
-		InvalidateCatalogSnapshot();	/* otherwise the index build would wait for our MVCC snapshot */
+		InvalidateCatalogSnapshot();	/* otherwise the index build would wait for our MVCC
+										 * snapshot */
 		(void) ConditionVariableTimedSleep(&group->state_cv, DeadlockTimeout,
 										   raft_wait_event("RaftIndexBuild"));
 	}
@@ -549,8 +551,9 @@ check_dump(Oid table)
 		return;
 
 	/*
-	 * Skip a database that is not replicated.  During pg_upgrade no database is considered replicated, but
-	 * its dump would lose an unbuilt index too, so there we test whether the extension exists.
+	 * Skip a database that is not replicated.  During pg_upgrade no database is considered
+	 * replicated, but its dump would lose an unbuilt index too, so there we test whether the
+	 * extension exists.
 	 */
 	if (IsBinaryUpgrade ? !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) :
 		!raft_replicates_database())
@@ -566,8 +569,8 @@ check_dump(Oid table)
 			(index->indrelid == table ||
 			 (!OidIsValid(table) && get_rel_relkind(index->indrelid) == RELKIND_MATVIEW)))
 			refuse_statement("dump", &(RaftUnbuilt) {index->indexrelid, index->indrelid, false},
-				   ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would not have that index.",
-				   "Dump another node, or retry when raft_check() no longer reports the index.");
+							 ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would not have that index.",
+							 "Dump another node, or retry when raft_check() no longer reports the index.");
 	}
 }
 

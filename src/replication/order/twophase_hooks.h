@@ -44,8 +44,8 @@ typedef struct RaftTwoPhaseHooks
 	bool		(*applier_keeps_locks) (void);
 
 	/*
-	 * Returns true if another local prepared transaction has changed this row, so that the applier must
-	 * skip it and find an equal one.
+	 * Returns true if another local prepared transaction has changed this row, so that the applier
+	 * must skip it and find an equal one.
 	 */
 	bool		(*row_is_taken) (HeapTupleHeader row);
 
@@ -74,20 +74,20 @@ typedef struct RaftInDoubtHooks
 	bool		(*has_locks_in) (Oid database);
 
 	/*
-	 * Rolls back the local prepared transactions of a node that does not run.  The transactions stay in
-	 * raft.in_doubt, and so remain prepared for the group.
+	 * Rolls back the local prepared transactions of a node that does not run.  The transactions
+	 * stay in raft.in_doubt, and so remain prepared for the group.
 	 */
 	void		(*release_local_prepared) (void);
 
 	/*
-	 * Like release_local_prepared, but also deletes the transactions from this node's raft.in_doubt, each
-	 * with a WARNING.
+	 * Like release_local_prepared, but also deletes the transactions from this node's
+	 * raft.in_doubt, each with a WARNING.
 	 */
 	void		(*discard) (void);
 
 	/*
-	 * Rolls back all of PostgreSQL's prepared transactions in a database that is to be dropped, replicated
-	 * or not.
+	 * Rolls back all of PostgreSQL's prepared transactions in a database that is to be dropped,
+	 * replicated or not.
 	 */
 	void		(*roll_back_all) (void);
 } RaftInDoubtHooks;

@@ -40,8 +40,8 @@ raft_twophase_order_begin(RaftCommitOrder *order, uint32_t session, const RaftCo
 		return verdict;
 
 	/*
-	 * Only a transaction that is being prepared has locks to lose, and only a local prepared transaction
-	 * has an xid to commit.
+	 * Only a transaction that is being prepared has locks to lose, and only a local prepared
+	 * transaction has an xid to commit.
 	 */
 	raft_pending_add(order, session, kind == RAFT_PENDING_PREPARE ? committer->transaction : 0,
 					 kind == RAFT_PENDING_LOCAL_PREPARED ? committer->transaction : 0);
@@ -156,8 +156,8 @@ raft_twophase_order_finish(RaftCommitOrder *order, uint32_t session)
 	}
 
 	/*
-	 * Once a session has made its local prepared transaction, no lock prevents the installation of a Raft
-	 * snapshot.
+	 * Once a session has made its local prepared transaction, no lock prevents the installation of
+	 * a Raft snapshot.
 	 */
 	raft_order_assert(pending->logged_xid == 0 &&
 					  (raft_twophase_order_is_applied(order, session) ||

@@ -39,8 +39,8 @@ typedef struct Applying
 								 * otherwise we only create missing roles */
 	bool		takes_password; /* true if the role as which the members connect gets the sender's
 								 * password even if no statement has changed it */
-	bool		by_name;		/* true if roles are matched by name, because this server's keys mean nothing to
-								 * the group yet */
+	bool		by_name;		/* true if roles are matched by name, because this server's keys
+								 * mean nothing to the group yet */
 	const char *member_role;	/* name of the role as which the other members connect to this
 								 * node; NULL if unknown, or if all records are
 								 * RAFT_RECORD_PLACEHOLDER_ROLE */

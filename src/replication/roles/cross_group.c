@@ -391,8 +391,8 @@ add_participant(Oid database, Oid deciding, RaftGroup *coordinator)
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
 	/*
-	 * Check that we still lead.  Otherwise each of the sessions that have waited for the lock would leave a
-	 * transaction in doubt.
+	 * Check that we still lead.  Otherwise each of the sessions that have waited for the lock
+	 * would leave a transaction in doubt.
 	 */
 	if (raft_group_role(coordinator) != RAFT_LEADER)
 		report_unavailable(deciding, "This server does not lead it.");

@@ -351,9 +351,9 @@ grant_again(const char *name, Oid database, ObjectType type)
 		raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
 
 	/*
-	 * Grant USAGE on pg_catalog if PUBLIC does not have it, without checking the role's own privileges.
-	 * The role may still have USAGE through pg_read_all_data, but it needs that membership only for Raft
-	 * snapshots, so an administrator might revoke it later.
+	 * Grant USAGE on pg_catalog if PUBLIC does not have it, without checking the role's own
+	 * privileges. The role may still have USAGE through pg_read_all_data, but it needs that
+	 * membership only for Raft snapshots, so an administrator might revoke it later.
 	 */
 	if (type == OBJECT_SCHEMA && superuser() &&
 		raft_schema_aclcheck(PG_CATALOG_NAMESPACE, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK)
@@ -392,7 +392,10 @@ raft_member_privileges_after_statement(const Node *node)
 	foreach_oid(database, statement->objtype == OBJECT_DATABASE ?
 				named_databases(statement) : list_make1_oid(MyDatabaseId))
 	{
-		/* For template1, use the main group's members, as which raft_check() connects to compare it. */
+		/*
+		 * For template1, use the main group's members, as which raft_check() connects to compare
+		 * it.
+		 */
 		bool		is_template = raft_replicates_server() && database == raft_find_database("template1");
 
 		foreach_ptr(String, name, raft_member_roles(is_template ? raft_roles_database() : database))

@@ -184,8 +184,8 @@ raft_unused_role_drop(Oid role)
 		return true;
 
 	/*
-	 * The role is still the grantor of a privilege on a parameter.  Mark it again, since it has just lost
-	 * its comment.
+	 * The role is still the grantor of a privilege on a parameter.  Mark it again, since it has
+	 * just lost its comment.
 	 */
 	raft_unused_role_mark(role);
 	return false;

@@ -32,8 +32,9 @@ typedef enum RaftRecordKind
 {
 	RAFT_RECORD_ROLE = 'R',		/* the description of a role of the group; "name" is its name (or
 								 * RAFT_NO_ROLE), and "options" has its attributes */
-	RAFT_RECORD_PLACEHOLDER_ROLE = 'N', /* a role that replicated objects refer to; it is created without LOGIN
-										 * if the receiver does not have it, and otherwise left alone */
+	RAFT_RECORD_PLACEHOLDER_ROLE = 'N', /* a role that replicated objects refer to; it is created
+										 * without LOGIN if the receiver does not have it, and
+										 * otherwise left alone */
 	RAFT_RECORD_RENAME = 'M',	/* a renamed role; "name" is its old name, "value" the new one */
 	RAFT_RECORD_DROP = 'X',		/* a dropped role; "name" is its name, and "value" its key in a
 								 * transaction that spans groups, or else empty */

@@ -465,7 +465,10 @@ commit_without_timestamp(void)
 	CommitTransactionCommand();
 	TransactionTreeSetCommitTsData(xid, 0, NULL, 0, 0);
 
-	/* Request a checkpoint, since crash recovery would take the timestamp from the commit record again. */
+	/*
+	 * Request a checkpoint, since crash recovery would take the timestamp from the commit record
+	 * again.
+	 */
 	if (track_commit_timestamp)
 		RequestCheckpoint(CHECKPOINT_FORCE);
 }
@@ -528,15 +531,16 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	lock_readers_out(state, definitions);
 
 	/*
-	 * The commit unlinks the old files, and would lose whatever a session had committed to them.  So all
-	 * commits must be locked out.
+	 * The commit unlinks the old files, and would lose whatever a session had committed to them.
+	 * So all commits must be locked out.
 	 */
 	raft_assert(raft_commit_locks_exclude_all());
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	commit_without_timestamp();
 	raft_injection_point("snapshot_committed");
-	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has checked for unbuilt indexes */
+	raft_group_set_index_health(group, RAFT_INDEXING);	/* until the applier has checked for
+														 * unbuilt indexes */
 	publish_installed(group, description);
 	return index;
 }

@@ -243,8 +243,8 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 				 errmsg("the request for a snapshot has ended before it was served")));
 
 	/*
-	 * The node worker must not get the original SQLSTATE: it would mistake the error for one of its own
-	 * log, and give up.
+	 * The node worker must not get the original SQLSTATE: it would mistake the error for one of
+	 * its own log, and give up.
 	 */
 	if (status.error.sqlstate != 0 && raft_is_worker())
 		ereport(ERROR,

@@ -96,7 +96,7 @@ read_row(void *argument, Datum *values, bool *nulls)
 	if (rows->decoder.next == rows->decoder.end && !read_batch(rows))
 		return false;
 	check_format(raft_decode_row(&rows->decoder, &operation, values, nulls, rows->unchanged) &&
-		  operation == RAFT_ROW_INSERTED);
+				 operation == RAFT_ROW_INSERTED);
 	return true;
 }
 

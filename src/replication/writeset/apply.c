@@ -267,8 +267,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		PopActiveSnapshot();
 
 	/*
-	 * Release the row that was last found for an update or deletion: its buffer pin would prevent the page
-	 * from being pruned.
+	 * Release the row that was last found for an update or deletion: its buffer pin would prevent
+	 * the page from being pruned.
 	 */
 	ExecClearTuple(target->found);
 	raft_become_self(&self);

@@ -29,8 +29,8 @@ typedef struct RaftTarget
 	 * they were in effect when the indexes were opened; "" if the table header had none.
 	 */
 	char	   *settings;
-	char	   *search_path;	/* the search path that raft_index_settings_use() has derived from "settings",
-								 * or NULL */
+	char	   *search_path;	/* the search path that raft_index_settings_use() has derived from
+								 * "settings", or NULL */
 
 	/*
 	 * True if an index of the table calls a user-defined function.  Rows are then inserted singly,
@@ -43,7 +43,8 @@ typedef struct RaftTarget
 	EState	   *estate;
 	ResultRelInfo *result;
 	RaftInserter *inserter;		/* makes the index entries for new row versions */
-	RaftDelegation *delegation; /* makes the index entries that index workers may insert; NULL = none */
+	RaftDelegation *delegation; /* makes the index entries that index workers may insert; NULL =
+								 * none */
 	TupleTableSlot *found;		/* the stored row that is to be updated or deleted */
 	TupleTableSlot *row;		/* the decoded row of an update or deletion */
 	bool	   *unchanged;		/* for each column: the last decoded row keeps the old value */

@@ -296,7 +296,8 @@ reopen_indexes(RaftTarget *target)
 	ExecCloseIndices(target->result);
 	target->result->ri_NumIndices = 0;
 	if (target->settings[0] != '\0')
-		raft_index_settings_use(target->settings, target->table, NULL); /* the build has changed the settings */
+		raft_index_settings_use(target->settings, target->table, NULL); /* the build has changed
+																		 * the settings */
 	target->inserter = raft_inserter_begin(target->result, target->estate, RelationGetIndexList(target->table));
 	target->search = raft_search_begin(target->result, target->columns);
 	MemoryContextSwitchTo(old_context);
@@ -377,8 +378,8 @@ change_row(RaftTarget *target, RaftRowOperation operation)
 		MemoryContextSwitchTo(old_context);
 
 		/*
-		 * Consider building an index for the search, but not in a large transaction, which needs only one
-		 * scan, and may be running in the parallel applier.
+		 * Consider building an index for the search, but not in a large transaction, which needs
+		 * only one scan, and may be running in the parallel applier.
 		 */
 		if (target->bulk == NULL && !target->will_prepare && raft_search_improve(target->search))
 			reopen_indexes(target);

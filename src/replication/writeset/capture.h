@@ -42,8 +42,8 @@ typedef struct RaftTableWrites
 	RaftFile	file;			/* the table and the file to which the TIDs refer */
 
 	/*
-	 * If DDL has given this file to another table, that table's OID; the captured rows are then sent as its
-	 * rows.  InvalidOid if the file still belongs to file.table.
+	 * If DDL has given this file to another table, that table's OID; the captured rows are then
+	 * sent as its rows.  InvalidOid if the file still belongs to file.table.
 	 */
 	Oid			new_table;
 

@@ -700,8 +700,8 @@ encode_table(Relation table, RaftTableWrites *writes, RaftOutput *output, bool o
 	}
 
 	/*
-	 * The transaction is divergent, because our own WAL has each single change, even of rows that are gone
-	 * again.
+	 * The transaction is divergent, because our own WAL has each single change, even of rows that
+	 * are gone again.
 	 */
 	if (raft_keeps_events() && (source.has_rows || writes->as_net_effect || raft_is_current_xid(writes->replaced)) &&
 		raft_count_decoded_rows(RelationGetRelid(table)) > 0)

@@ -49,8 +49,8 @@
 typedef enum Change
 {
 	OBJECT_REMOVED = 'R',
-	OBJECT_REPLACED = 'P',		/* like OBJECT_REMOVED, but the object's rows of pg_shdepend stay until it is
-								 * created again */
+	OBJECT_REPLACED = 'P',		/* like OBJECT_REMOVED, but the object's rows of pg_shdepend stay
+								 * until it is created again */
 	OBJECT_CREATED = 'C',
 	PAGE_DELETED = 'D',
 	PAGE_WRITTEN = 'W'

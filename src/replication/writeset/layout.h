@@ -40,7 +40,8 @@ typedef struct RaftLayout
 	 */
 	bool		has_unique_key;
 
-	Oid			search_index;	/* without a unique key, the index that other nodes search, or InvalidOid */
+	Oid			search_index;	/* without a unique key, the index that other nodes search, or
+								 * InvalidOid */
 
 	bool		has_oid_aliases;	/* a column can contain OIDs of roles or databases */
 

@@ -235,8 +235,8 @@ choose_unbuilt(Relation table, const Bitmapset *key)
 bool
 raft_provide_search_index(Relation table, const Bitmapset *key)
 {
-	static List *failed = NIL;	/* the indexes that we have failed to build, and leave to the maintenance worker
-								 * from now on */
+	static List *failed = NIL;	/* the indexes that we have failed to build, and leave to the
+								 * maintenance worker from now on */
 	Oid			oid = choose_unbuilt(table, key);
 	Relation	index;
 

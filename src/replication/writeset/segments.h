@@ -76,8 +76,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_ROLES = 'A',
 
 	/*
-	 * Roles that the following segments refer to but that the group does not replicate, so that other nodes
-	 * may be missing them.  The format is that of RAFT_SEGMENT_ROLES.
+	 * Roles that the following segments refer to but that the group does not replicate, so that
+	 * other nodes may be missing them.  The format is that of RAFT_SEGMENT_ROLES.
 	 */
 	RAFT_SEGMENT_PLACEHOLDER_ROLES = 'U',
 

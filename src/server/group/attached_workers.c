@@ -125,8 +125,8 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 	slot = (int) (group - raft_shared->groups);
 	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
 	raft_crashloop_enter(database);
-	if (kind != RAFT_WORKER_RECONCILER) /* the reconciler's messages are about other databases, so we do not add
-										 * this one's name */
+	if (kind != RAFT_WORKER_RECONCILER) /* the reconciler's messages are about other databases, so
+										 * we do not add this one's name */
 		raft_server_log_attach(group);
 	ConditionVariableBroadcast(&group->state_cv);
 	return group;

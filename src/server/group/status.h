@@ -59,8 +59,8 @@ extern void raft_group_await_adopted(RaftGroup *group, RaftTime deadline);
 typedef struct RaftLeadership
 {
 	RaftRole	role;			/* the role that the node worker has last published */
-	RaftNodeId	leader;			/* the leader's node id; 0 = unknown, or not heard from within the election
-								 * timeout */
+	RaftNodeId	leader;			/* the leader's node id; 0 = unknown, or not heard from within the
+								 * election timeout */
 	bool		has_quorum;		/* within the election timeout, a leader has heard from a majority,
 								 * or a follower from its leader */
 	bool		is_leader;		/* this node's role is leader, and has_quorum is true */

@@ -110,8 +110,8 @@ raft_log_shmem_init(void *memory)
 	pg_atomic_init_u64(&shared->slots_low, 1);
 
 	/*
-	 * No element of "slots" is read before it is written.  As long as nobody touches them, those of unused groups
-	 * take no physical memory.
+	 * No element of "slots" is read before it is written.  As long as nobody touches them, those
+	 * of unused groups take no physical memory.
 	 */
 #ifdef PG_HAVE_ATOMIC_U64_SIMULATION
 	for (uint64 i = 0; i < shared->n_slots; i++)
@@ -295,7 +295,8 @@ raft_ring_view(RaftLogShared *shared, RaftRelFile file, RaftLogView *view)
 		if (memcmp(&shared->file, &file, sizeof(RaftRelFile)) != 0)
 			return false;
 		view->map = shared->map;
-	} while (!raft_ring_unchanged(shared, view));	/* retry if the map has changed while we copied it */
+	} while (!raft_ring_unchanged(shared, view));	/* retry if the map has changed while we copied
+													 * it */
 
 	/*
 	 * Read the indexes before the byte positions, so that each position is at least as recent as

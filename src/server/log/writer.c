@@ -159,8 +159,9 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 		raft_log_check_identity(&writer->meta, file, identity);
 
 		/*
-		 * The file may be missing blocks for future pages after a crash or a restore, because extensions are not
-		 * WAL-logged.  Insist only on the length of a new log, since the disk may be full.
+		 * The file may be missing blocks for future pages after a crash or a restore, because
+		 * extensions are not WAL-logged.  Insist only on the length of a new log, since the disk
+		 * may be full.
 		 */
 		raft_pages_reserve(file, Min(raft_page_map_blocks(&writer->meta.map),
 									 raft_log_first_blocks()), false);

@@ -141,8 +141,9 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	}
 
 	/*
-	 * We consider the group to be forming only if the configuration lists this node.  A node that joins later may
-	 * start with the group's first configuration, which has neither the log IDs nor that node.
+	 * We consider the group to be forming only if the configuration lists this node.  A node that
+	 * joins later may start with the group's first configuration, which has neither the log IDs
+	 * nor that node.
 	 */
 	admission->naming.forming &= is_member;
 

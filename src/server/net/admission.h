@@ -44,7 +44,10 @@ typedef struct RaftAdmission
 	RaftPeerNaming naming;
 	uint64		config_version;
 
-	/* true if we have refused the caller only because its configuration does not have our log's ID yet */
+	/*
+	 * true if we have refused the caller only because its configuration does not have our log's ID
+	 * yet
+	 */
 	bool		is_early;
 } RaftAdmission;
 

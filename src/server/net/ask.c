@@ -45,7 +45,8 @@ typedef struct Question
 	RaftAddresses addresses;
 	int			address;		/* element of "addresses" that is being tried */
 	int			lookup;			/* descriptor of a running host name lookup; -1 = none */
-	List	   *logs;			/* raft_known_logs(); the server must prove that it knows one of them */
+	List	   *logs;			/* raft_known_logs(); the server must prove that it knows one of
+								 * them */
 	PGconn	   *conn;
 	PGresult   *result;
 	bool		was_terminated; /* see receive_notice() */
@@ -244,8 +245,8 @@ advance_resolving(Asking *asking, Question *question)
 		connect_member(asking, question);
 	else
 		fail_question(question, psprintf("could not translate host name to address: %s",
-								  found->error == EAI_SYSTEM ? strerror(found->system_error) :
-								  gai_strerror(found->error)));
+										 found->error == EAI_SYSTEM ? strerror(found->system_error) :
+										 gai_strerror(found->error)));
 }
 
 /* --- querying --- */

@@ -19,8 +19,10 @@
 typedef enum RaftPeerCheck
 {
 	RAFT_REQUIRE_MEMBER,		/* it must prove that it belongs to our group */
-	RAFT_REFUSE_OTHER_GROUP,	/* the same, but it may also belong to no group, as an emptied member does */
-	RAFT_ACCEPT_ANY_SERVER		/* we accept any server, because one of us has yet to join or to form a group */
+	RAFT_REFUSE_OTHER_GROUP,	/* the same, but it may also belong to no group, as an emptied
+								 * member does */
+	RAFT_ACCEPT_ANY_SERVER		/* we accept any server, because one of us has yet to join or to
+								 * form a group */
 } RaftPeerCheck;
 
 typedef struct RaftAnswer
@@ -45,7 +47,10 @@ typedef struct RaftAnswer
 	RaftPeerCheck check;
 	struct RaftGroup *group;
 
-	/* Unless NULL, this is called when the timeout expires. If it returns true, we wait as long again. */
+	/*
+	 * Unless NULL, this is called when the timeout expires. If it returns true, we wait as long
+	 * again.
+	 */
 	bool		(*extends_timeout) (const void *arg);
 	const void *extends_timeout_arg;
 

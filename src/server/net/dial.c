@@ -125,7 +125,8 @@ raft_link_dial(RaftLink *link, RaftTime now)
 	link->stats.next_attempt = 0;
 
 	/*
-	 * Find the host name again, since a service file may have changed; if so, forget its addresses.
+	 * Find the host name again, since a service file may have changed; if so, forget its
+	 * addresses.
 	 */
 	raft_conninfo_host_name(link->conninfos[link->source], host, sizeof(host));
 	if (strcmp(link->host, host) != 0)

@@ -186,9 +186,9 @@ await_unlocked(const Port *port)
 	if (!raft_lock_within(&tag, RowExclusiveLock, 0))
 	{
 		/*
-		 * This lock is no reason to move the leaders of the server's other groups (see cannot_lead() in
-		 * group/priority.c), so say for how long it explains missing streams.  Allow for this attempt, the
-		 * member's pause before the next one, and an election.
+		 * This lock is no reason to move the leaders of the server's other groups (see
+		 * cannot_lead() in group/priority.c), so say for how long it explains missing streams.
+		 * Allow for this attempt, the member's pause before the next one, and an election.
 		 */
 		if (raft_group_role(raft_main_group(group)) == RAFT_LEADER)
 			raft_group_set_locked_until(group, raft_deadline_in(raft_connect_timeout_ms + RAFT_LINK_MAX_BACKOFF_MS) +

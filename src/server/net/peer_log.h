@@ -24,7 +24,8 @@ typedef struct RaftCaller
 typedef struct RaftPeerNaming
 {
 	/*
-	 * True if the group is still being formed: the configuration does not have the log IDs of all voters.
+	 * True if the group is still being formed: the configuration does not have the log IDs of all
+	 * voters.
 	 */
 	bool		forming;
 

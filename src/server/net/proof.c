@@ -49,7 +49,8 @@ typedef struct KnownLog
 {
 	const char *group_id;
 	uint64		log_id;
-	bool		is_recorded;	/* true if a configuration lists this log, so that its group has been formed */
+	bool		is_recorded;	/* true if a configuration lists this log, so that its group has
+								 * been formed */
 } KnownLog;
 
 char *

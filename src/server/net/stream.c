@@ -527,7 +527,8 @@ serve_stream(FunctionCallInfo fcinfo, RaftStream *stream)
 						raft_inbox_heard_at(stream->group->inboxes, stream->caller.intro.id));
 	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,
 									 stream->caller.intro.log_id);
-	raft_reconciler_wake();		/* a server that returns may not be a member of a new database's group yet */
+	raft_reconciler_wake();		/* a server that returns may not be a member of a new database's
+								 * group yet */
 	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
 	{
 		/*

@@ -221,7 +221,7 @@ check_running(RaftGroup *group)
  */
 static bool
 await_goal(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVariable *cv,
-	  uint32 wait_event, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
+		   uint32 wait_event, RaftTime deadline, bool must_run, RaftLockCheck check_locks)
 {
 	long		check_ms = FIRST_LOCK_CHECK_MS;
 	RaftTime	check_at = raft_deadline_in(check_ms);
@@ -272,7 +272,7 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 	PG_TRY();
 	{
 		applied = await_goal(group, raft_group_visible, index, &group->applied_cv, wait_event, deadline,
-						must_run, check_locks);
+							 must_run, check_locks);
 	}
 	PG_FINALLY();
 	{
@@ -327,7 +327,7 @@ ask_for_read_index(RaftGroup *group, RaftTime deadline, bool must_run, RaftLockC
 	PG_TRY();
 	{
 		answered = await_goal(group, raft_reads_answered, number, &group->reads->cv[number % 2],
-						 wait_event, deadline, must_run, check_locks);
+							  wait_event, deadline, must_run, check_locks);
 	}
 	PG_FINALLY();
 	{

@@ -22,8 +22,8 @@ typedef struct RaftApplied
 	RaftTerm	term;			/* term of the entry at index */
 	uint64		clock;			/* time that the entry at index, or a later entry of its commit
 								 * group, carries from its leader; microseconds */
-	uint64		ahead;			/* bitmap: bit n is set if entry index + 1 + n is applied too; the bit is valid
-								 * only if that entry's term equals "term" */
+	uint64		ahead;			/* bitmap: bit n is set if entry index + 1 + n is applied too; the
+								 * bit is valid only if that entry's term equals "term" */
 	uint64		next_xid;		/* a 64-bit xid higher than all xids that leaders have committed
 								 * (builtins/xids.h) */
 	uint64		xid_epochs;		/* epochs added to this server's 64-bit xids when SQL shows them,
@@ -88,8 +88,8 @@ extern RaftIndex raft_defined_latest(void);
 /* The row of raft.installed. */
 typedef struct RaftInstalled
 {
-	RaftIndex	index;			/* the Raft snapshot's last entry; if chunks were still needed then, the entry
-								 * before the oldest such chunk */
+	RaftIndex	index;			/* the Raft snapshot's last entry; if chunks were still needed
+								 * then, the entry before the oldest such chunk */
 	RaftTerm	term;			/* term of the entry at index */
 	uint64		clock;			/* time that the entry at index carries from its leader;
 								 * microseconds */

@@ -112,7 +112,8 @@ static void
 store_dependencies(Oid object, Oid owner, Acl *acl)
 {
 	List	   *rows = raft_catalog_shared_dependencies(&(ObjectAddress) {LargeObjectRelationId, object, 0});
-	Oid			old_owner = BOOTSTRAP_SUPERUSERID;	/* the bootstrap superuser needs no row in pg_shdepend */
+	Oid			old_owner = BOOTSTRAP_SUPERUSERID;	/* the bootstrap superuser needs no row in
+													 * pg_shdepend */
 	Oid		   *old = palloc(list_length(rows) * sizeof(Oid));
 	int			n_old = 0;
 	Oid		   *new;

@@ -637,7 +637,10 @@ raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapsh
 	SysScanDesc scan = systable_beginscan_ordered(relation, index, snapshot, n_keys, keys);
 	HeapTuple	tuple = heap_copytuple(systable_getnext_ordered(scan, BackwardScanDirection));
 
-	/* With SnapshotSelf, we could miss both versions of a row whose update commits during the scan. */
+	/*
+	 * With SnapshotSelf, we could miss both versions of a row whose update commits during the
+	 * scan.
+	 */
 	Assert(IsMVCCSnapshot(snapshot));
 	systable_endscan_ordered(scan);
 	index_close(index, AccessShareLock);

@@ -92,11 +92,12 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           # Only a server that hangs is restarted.  A restart would not bring a majority back.
+          # The recovery after a backend's crash does not answer either, so allow five minutes.
           livenessProbe:
             httpGet: {port: http, path: /liveness}
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
+            failureThreshold: 30
           resources:
             requests: {cpu: "1", memory: 1Gi}
           volumeMounts:

@@ -27,6 +27,9 @@
 /* For this many election timeouts, a new leader is no primary unless it can write in all databases. */
 #define TAKEOVER_TIMEOUTS	3
 
+/* From a lag of this many seconds on, the lag in bytes includes the chunks in the log. */
+#define CHUNK_LAG_S			0.5
+
 /*
  * Our test of the postmaster, and when it has last begun.  The node workers have one too, but they are more
  * patient, because they would move the leadership.
@@ -58,14 +61,22 @@ measure_lag(RaftNodeHealth *node)
 {
 	RaftGroup  *group = node->group;
 	RaftIndex	applied = node->applier.visible;
+	RaftIndex	oldest_chunk = raft_group_oldest_chunk(group);
 	TimestampTz since = Max(node->applier.last_commit, node->status.caught_up_at);
 
 	if (group->is_witness || node->status.leader_commit <= applied)
 		return;
 	node->lag_entries = node->status.leader_commit - applied;
-	node->lag_bytes = raft_log_estimate_bytes(group->log, group->log_file, applied + 1, node->status.leader_commit);
 	node->lag_seconds = since == 0 ? get_float8_infinity() :
 		(double) Max(GetCurrentTimestamp() - since, 1) / USECS_PER_SEC;
+
+	/*
+	 * The rows of a large transaction are in earlier entries, its chunks, which take effect only with its last entry.
+	 * The chunks may also belong to a transaction that is still open, so we count them only if the applier is slow.
+	 */
+	if (oldest_chunk != 0 && node->lag_seconds >= CHUNK_LAG_S)
+		applied = Min(applied, oldest_chunk - 1);
+	node->lag_bytes = raft_log_estimate_bytes(group->log, group->log_file, applied + 1, node->status.leader_commit);
 }
 
 /* Returns the health of a group's node, palloc'd. */
@@ -76,6 +87,7 @@ judge_node(RaftGroup *group)
 	const RaftGroupStatus *status = &node->status;
 	bool		has_worker = group->state == RAFT_GROUP_RUNNING;
 	bool		serves;
+	bool		is_available;
 
 	node->group = group;
 	memcpy(node->database, group->database_name, NAMEDATALEN - 1);
@@ -86,12 +98,15 @@ judge_node(RaftGroup *group)
 	node->has_data = node->applier.visible > 1;
 	measure_lag(node);
 
-	serves = node->is_running && !group->is_witness && !raft_group_snapshot_wanted(group) &&
-		status->health != RAFT_STUCK && (status->unavailable[0] == '\0' || status->is_recovering);
-	node->is_writable = serves && node->leadership.is_current && !raft_group_quorum_awaits_snapshot(group);
+	serves = node->is_running && !group->is_witness && !raft_group_snapshot_wanted(group) && status->health != RAFT_STUCK;
+	is_available = status->unavailable[0] == '\0' || status->is_recovering;
+	node->is_writable = serves && is_available && node->leadership.is_current && !raft_group_quorum_awaits_snapshot(group);
 
-	/* A follower goes on serving reads during an election. */
-	node->is_readable = serves && node->has_data &&
+	/*
+	 * A follower goes on serving reads during the election after a crash.  A leader that falls silent is different:
+	 * we cannot tell that from being cut off ourselves.
+	 */
+	node->is_readable = serves && (is_available || status->is_disk_full) && node->has_data &&
 		(node->leadership.has_quorum || (status->leader == 0 && is_recent(status->leader_contact, 1)));
 	return node;
 }
@@ -147,7 +162,8 @@ is_complete(const RaftServerHealth *server)
 
 /*
  * Returns true if an ordinary client could write.  That needs the main group, which has the roles, and one of
- * the other databases, if there are any.  Just after an election, it needs all of them.
+ * the applications' databases, if there are any.  Just after an election, it needs all of them.  With
+ * raft_pg.databases = '*', we don't count "postgres" among those.
  */
 static bool
 takes_writes(const RaftServerHealth *server)
@@ -171,12 +187,15 @@ takes_writes(const RaftServerHealth *server)
 		 * A database that is being created has no data yet, but neither has a node that is
 		 * starting.
 		 */
-		if (node != server->main && !node->group->is_witness && (node->has_data || (is_taking_over && !was_complete)))
+		if ((node != server->main || !raft_replicates_server()) && !node->group->is_witness &&
+			(node->has_data || (is_taking_over && !was_complete)))
 		{
 			n_others++;
 			n_writable += node->is_writable;
 		}
 	}
+	if (n_others == 0)
+		return !raft_shared->has_stopped_node;
 	return n_writable == n_others || (n_writable > 0 && !is_taking_over);
 }
 
@@ -189,25 +208,24 @@ awaits_first_contact(const RaftNodeHealth *node)
 }
 
 /*
- * Sets server->is_replica and the lag.  Another server can take the reads, so all databases count, except one
+ * Sets server->is_readable and the lag.  Another server can take the reads, so all databases count, except one
  * that is being created.  After a restart, a node that has not heard from its leader may be far behind.
  */
 static void
-judge_replica(RaftServerHealth *server)
+judge_reads(RaftServerHealth *server)
 {
 	static bool has_served = false;
 
-	server->is_replica = server->is_running && !server->is_leader && server->main->is_readable &&
-		!raft_shared->has_stopped_node;
+	server->is_readable = server->is_running && server->main->is_readable && !raft_shared->has_stopped_node;
 	foreach_ptr(const RaftNodeHealth, node, server->nodes)
 	{
 		if (node->has_data ? has_served && awaits_first_contact(node) : node->group->state != RAFT_GROUP_FAILED)
 			continue;
-		server->is_replica &= node->is_readable;
+		server->is_readable &= node->is_readable;
 		server->lag_bytes = Max(server->lag_bytes, node->lag_bytes);
 		server->lag_seconds = Max(server->lag_seconds, node->lag_seconds);
 	}
-	has_served |= server->is_replica || server->is_primary;
+	has_served |= server->is_readable || server->is_primary;
 }
 
 RaftServerHealth *
@@ -241,7 +259,7 @@ raft_http_health(void)
 	server->is_leader = server->main->leadership.is_leader && !server->main->group->is_witness;
 	server->is_primary = takes_writes(server);
 	server->is_running |= server->is_primary;
-	judge_replica(server);
+	judge_reads(server);
 	return server;
 }
 

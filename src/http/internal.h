@@ -67,7 +67,7 @@ typedef struct RaftServerHealth
 	bool		is_running;		/* it is alive, admits sessions, and is not being filled */
 	bool		is_leader;		/* it leads the main group */
 	bool		is_primary;		/* an ordinary client could log in and write */
-	bool		is_replica;		/* it follows, and an ordinary client could read */
+	bool		is_readable;	/* an ordinary client could read all databases */
 	double		lag_bytes;		/* the largest of all databases */
 	double		lag_seconds;
 } RaftServerHealth;

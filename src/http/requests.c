@@ -71,6 +71,7 @@ typedef struct Demands
 	double		max_seconds;
 	bool		is_impossible;	/* it must have one of Patroni's tags, or not be streaming */
 	bool		is_invalid;
+	bool		has_lag;		/* a parameter has replaced the default limit */
 } Demands;
 
 /* --- responses --- */
@@ -122,7 +123,9 @@ read_parameter(void *arg, enum MHD_ValueKind kind, const char *name, const char 
 		demands->is_impossible = true;
 	if (strcmp(name, "lag") != 0)
 		return MHD_YES;
-	demands->max_bytes = demands->max_seconds = get_float8_infinity();
+	if (!demands->has_lag)
+		demands->max_bytes = get_float8_infinity();
+	demands->has_lag = true;
 	if (parse_real(value, &limit, GUC_UNIT_BYTE, NULL))
 		demands->max_bytes = limit;
 	else if (parse_real(value, &limit, GUC_UNIT_MS, NULL))
@@ -137,7 +140,7 @@ read_parameter(void *arg, enum MHD_ValueKind kind, const char *name, const char 
 static bool
 passes_check(const RaftServerHealth *server, Check check, const Demands *demands)
 {
-	bool		is_good_replica = server->is_replica && !demands->is_impossible &&
+	bool		serves_reads = server->is_readable && !demands->is_impossible &&
 		server->lag_bytes <= demands->max_bytes && server->lag_seconds <= demands->max_seconds;
 
 	switch (check)
@@ -147,10 +150,10 @@ passes_check(const RaftServerHealth *server, Check check, const Demands *demands
 		case CHECK_LEADER:
 			return server->is_leader;
 		case CHECK_REPLICA:
-			return is_good_replica;
+			return serves_reads && !server->is_leader;
 		case CHECK_READ_ONLY:
 		case CHECK_READY:
-			return server->is_primary || is_good_replica;
+			return server->is_primary || serves_reads;
 		case CHECK_RUNNING:
 			return server->is_running;
 		case CHECK_ALIVE:
@@ -164,7 +167,9 @@ static void
 answer_check(struct MHD_Connection *connection, Check check, bool has_body)
 {
 	RaftServerHealth *server = raft_http_health();
-	Demands		demands = {check == CHECK_READY ? READY_LAG : get_float8_infinity(), get_float8_infinity(), false, false};
+	Demands		demands = {
+		.max_bytes = check == CHECK_READY ? READY_LAG : get_float8_infinity(),.max_seconds = get_float8_infinity()
+	};
 	const char *body = "";
 
 	(void) MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, read_parameter, &demands);

@@ -73,7 +73,7 @@ raft_http_define_setting(void)
 							   PGC_POSTMASTER, 0, check_http_listen, NULL, NULL);
 }
 
-/* The worker starts before recovery, so that a server that replays WAL for a long time counts as alive. */
+/* The worker starts before recovery, so that a server that replays WAL for a long time passes /liveness. */
 void
 raft_http_register(void)
 {

@@ -359,8 +359,14 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 	 * server, which may still lead the main group.
 	 */
 	state->has_slow_log = false;
+	node->status.is_disk_full = false;
 	for (int i = 0; i < list_length(state->probes) && trouble == NULL; i++)
-		trouble = probe_trouble(state, list_nth(state->probes, i));
+	{
+		RaftProbe  *probe = list_nth(state->probes, i);
+
+		trouble = probe_trouble(state, probe);
+		node->status.is_disk_full = trouble != NULL && probe->error == ENOSPC;
+	}
 	if (trouble == NULL && error != 0)
 		return psprintf("could not start a thread: %s", strerror(error));
 	return trouble;

@@ -9,12 +9,14 @@ use warnings;
 use Errno qw(EIO ENOSPC EROFS);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftHttp;
 use RaftPreload;
 use Test::More;
 
 use constant HANGS => 0;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+my $http    = RaftHttp->new($cluster);
 my $first   = do { local $ENV{LD_PRELOAD} = RaftPreload::compile('trouble'); $cluster->start };
 my ($second, $third) = $cluster->others($first);
 
@@ -59,6 +61,10 @@ is( $cluster->value(
 		q{SELECT string_agg(state || ' ' || can_take_over, ', ') FROM pg_stat_raft_replication}),
 	'unavailable false, unavailable false',
 	'the leader knows that no follower could take over');
+$http->becomes(
+	sub { join ', ', map { $http->passes($_) } $first, $third },
+	'leader read-only readiness health liveness, replica read-only readiness health liveness',
+	'load balancers still send readers to servers with full disks, but no writers');
 ok($cluster->on_leader('DROP TABLE junk', $first),
 	'a leader with a full disk and no successor still takes statements that make room');
 

@@ -84,6 +84,13 @@ is(statuses($leader, qw(/read-only?lag=0 /readiness?lag=0)), '200 200', 'a lag d
 $reader->close;
 $http->becomes(sub { statuses($follower, qw(/replica?lag=0 /replica?lag=0s)) }, '200 200', 'an idle replica has no lag');
 
+$reader = $cluster->client($follower);
+$reader->run('BEGIN READ WRITE', 'LOCK stock IN SHARE MODE');
+run($leader, q{INSERT INTO stock SELECT g, repeat(md5(g::text), 30) FROM generate_series(1, 20000) g});
+$http->becomes(sub { statuses($follower, map { "/replica?$_" } qw(lag=10MB lag=1GB lag=10MB&lag=1h)) },
+	'503 200 503', 'the lag includes the rows that a large transaction has sent ahead');
+$reader->close;
+
 # --- a server hangs, or is cut off ---
 
 my $postmaster = $cluster->node($leader)->{_pid};
@@ -156,9 +163,12 @@ $http->becomes(sub { $http->samples($leader, 'writable.*shop') }, qr/ 0$/, 'one 
 $http->passes_become($leader, $primary, 'the leader remains the primary for the other databases');
 run($_, 'SELECT raft_stop()', 'app') foreach $follower, $other;
 $http->passes_become($leader, 'leader health liveness', 'it does not if only the main database takes writes');
+run($leader, 'SELECT raft_stop()', $_) foreach qw(app shop);
+$http->becomes(sub { $http->samples($leader, 'writable') }, qr/^\S+"postgres"\} 1$/, 'only the main node is left');
+is($http->status($leader, '/primary'), 503, 'a server whose other nodes are all stopped is no primary');
 foreach my $database (qw(app shop))
 {
-	run($_, 'SELECT raft_start()', $database) foreach $follower, $other;
+	run($_, 'SELECT raft_start()', $database) foreach $cluster->names;
 }
 all_recover('the checks pass again when the nodes are started');
 

@@ -35,7 +35,7 @@
  *	error, 54000 ..), a cancel, whatever else the statement does		08007
  *	termination															FATAL 08007
  *	an error of the commit itself: a deferred constraint, 40001 of a
- *	serializable transaction that has written							that error
+ *	serializable transaction that has written							08007
  *
  * So a definite error is reported only if it covers everything that the statement has
  * appended to the log.  test/t/161_client_interrupts.pl tests each case.

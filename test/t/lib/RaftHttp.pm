@@ -27,7 +27,7 @@ use Test::More ();
 # One path for each kind of health check.
 our @checks = qw(primary leader replica read-only readiness health liveness);
 
-# Gives each server of a RaftListed a port for HTTP, which it keeps if it is emptied.
+# Gives each server a port for HTTP.  A server of a RaftListed keeps that if it is emptied.
 sub new
 {
 	my ($class, $cluster) = @_;
@@ -35,8 +35,10 @@ sub new
 
 	foreach my $name (sort keys %{ $cluster->{nodes} })
 	{
-		$self->{ports}{$name} = PostgreSQL::Test::Cluster::get_free_port();
-		$cluster->configure([$name], http_listen => "127.0.0.1:$self->{ports}{$name}");
+		my $address = '127.0.0.1:' . ($self->{ports}{$name} = PostgreSQL::Test::Cluster::get_free_port());
+
+		if ($cluster->isa('RaftListed')) { $cluster->configure([$name], http_listen => $address); }
+		else { $cluster->node($name)->append_conf('postgresql.conf', "raft_pg.http_listen = '$address'"); }
 	}
 	return $self;
 }

@@ -16,7 +16,8 @@ RaftPrimaries - compares the health check /primary of each server with whether i
 
 One process for each server asks /primary, lets an ordinary role insert a row there, and asks again.  If both
 answers are the same, the write should agree with them.  It need not always: the check speaks for all
-databases, and waits for the others after an election.  But a disagreement must be rare, and must end.
+databases, and waits for the others after an election.  But a disagreement must be rare, and must end.  And a server
+must soon stop claiming a term once another server has claimed a later one, whatever becomes of its writes.
 
 =cut
 
@@ -27,11 +28,12 @@ use warnings;
 
 use parent 'RaftLoad';
 use Test::More;
-use Time::HiRes qw(sleep);
+use Time::HiRes qw(sleep time);
 
-# The pause between two attempts, and how many in a row may disagree.
-my $pause    = 0.3;
-my $patience = 100;
+# The pause between two attempts, how many in a row may disagree, and how many may claim an outdated term.
+my $pause        = 0.3;
+my $patience     = 40;
+my $max_outdated = 10;
 
 sub create
 {
@@ -63,7 +65,7 @@ sub claim
 	return $answer ? $answer->{timeline} : 0;
 }
 
-# Records lines of a server's name, its claim, the result of the write, and its claim afterwards.
+# Records lines of a server's name, the time, its claim, the result of the write, and its claim afterwards.
 sub poll
 {
 	my ($self, $name, $file) = @_;
@@ -72,13 +74,14 @@ sub poll
 	open my $history, '>>', $file or die "$file: $!";
 	while ($self->goes_on)
 	{
+		my $began  = time;
 		my $before = $self->claim($name);
 		my $result = ($connection //= $self->connect_to($name, 'primaries'))
 		  && $connection->query('INSERT INTO visits VALUES (1)');
 		my $verdict = !$result ? 'refused' : $result->{committed} ? 'ok' : RaftLoad::verdict($result);
 
 		undef $connection if $verdict eq 'unknown';
-		print $history join(' ', $name, $before, $verdict, $self->claim($name)), "\n";
+		print $history join(' ', $name, $began, $before, $verdict, $self->claim($name)), "\n";
 		sleep $pause;
 	}
 	return close $history;
@@ -87,13 +90,17 @@ sub poll
 # Returns a list of what is wrong with these lines of poll().
 sub violations
 {
-	my (%claimants, %run, %count, @found);
+	my (%claimants, %run, %outdated, %count, @found);
+	my $newest = 0;
 
-	foreach my $line (@_)
+	foreach my $line (sort { (split ' ', $a)[1] <=> (split ' ', $b)[1] } @_)
 	{
-		my ($name, $before, $verdict, $after) = split ' ', $line;
+		my ($name, undef, $before, $verdict, $after) = split ' ', $line;
 
 		$claimants{$_}{$name} = 1 foreach grep { $_ } $before, $after;
+		$newest = $before if $before > $newest;
+		push @found, "$name still claims term $before in term $newest"
+		  if $before && $before < $newest && ++$outdated{$before} == $max_outdated;
 		next if $before != $after || $verdict eq 'unknown';
 		my $agrees = !!$before == ($verdict eq 'ok');
 
@@ -103,7 +110,7 @@ sub violations
 	}
 	note '/primary and the writes: ', join ', ', map { "$count{$_} $_" } sort keys %count;
 	push @found, map { "two primaries in term $_" } grep { keys %{ $claimants{$_} } > 1 } keys %claimants;
-	push @found, '/primary is wrong more often than right' if ($count{wrong} // 0) >= ($count{ok} // 0);
+	push @found, '/primary is often wrong' if 3 * ($count{wrong} // 0) >= ($count{ok} // 0);
 	return @found;
 }
 
@@ -119,8 +126,8 @@ sub check
 sub check_the_check
 {
 	return is(
-		scalar(violations('a 2 ok 2', 'b 2 refused 0', ('c 0 ok 0') x $patience)),
-		3, 'two primaries in a term, and a check that stays wrong, are noticed');
+		scalar(violations('a 1 2 ok 2', 'b 2 2 refused 0', ('c 3 0 ok 0') x $patience, ('d 4 1 unknown 1') x $max_outdated)),
+		4, 'two primaries in a term, an outdated one, and a check that stays wrong are noticed');
 }
 
 1;

@@ -60,7 +60,7 @@ run_on_commit_actions(XactEvent event)
 
 /*
  * Step 1: finishes a login.  PostgreSQL has no hook for the end of InitPostgres(), but that function commits a
- * transaction.  In all later transactions, these modules do nothing.
+ * transaction.  In all later transactions, these modules have no effect.
  */
 static void
 finish_login(XactEvent event)
@@ -123,7 +123,7 @@ check_changes(XactEvent event)
 
 /*
  * Step 6: proposes the transaction, and waits until a majority has it.  From then on the other nodes commit it
- * whatever happens here.  So any new code that can fail belongs into an earlier step.
+ * whatever happens here.  So any new code that can fail belongs in an earlier step.
  */
 static void
 replicate_changes(XactEvent event)

@@ -264,7 +264,7 @@ list_slots(RaftAnswer *answer, const char *unused)
 	raft_ask_self(answer);
 }
 
-/* Appends the metric for the logical slots of the groups that this server leads, and that have had any. */
+/* Appends the metric for the failover slots of the groups that this server leads, and that have had any. */
 static void
 add_slot_metrics(StringInfo out)
 {

@@ -192,7 +192,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.kind IS 'voter, learner o
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link
     IS 'outgoing stream: waiting, resolving, connecting, calling, streaming or silent';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress
-    IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node does not have '
+    IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node needs '
        'entries that are no longer in the log; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.match_index
     IS 'on the leader, newest entry known to be durable on the peer; null until the peer has '

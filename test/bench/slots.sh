@@ -1,5 +1,5 @@
 # slots.sh
-#     Measures logical decoding from a slot of the group.  Sourced by propose, after ceilings.sh.
+#     Measures logical decoding from a failover slot.  Sourced by propose, after ceilings.sh.
 #
 #     commits        single rows beside quorum replication, both with wal_level = logical: without a
 #                    slot, and with a consumer on each

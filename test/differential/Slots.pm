@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-Slots - compares what a slot of the group delivers with a slot of the plain server
+Slots - compares what a failover slot delivers with a slot of the plain server
 
 =head1 DESCRIPTION
 

@@ -1,4 +1,4 @@
-# Leadership is handed over by raft_transfer_leadership(), and before the leader's server stops.  Both
+# Leadership is transferred by raft_transfer_leadership(), and before the leader's server stops.  Both
 # happen while no election can begin by itself: all timeouts are longer than this script waits.
 #
 # The long form has more load.

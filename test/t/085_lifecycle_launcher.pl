@@ -82,7 +82,7 @@ $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 ok(leads('second', timeout => 40), 'a group starts as soon as there are background worker slots');
 is(value_in('second', 'SELECT reason FROM raft_state()'),
-	'', 'a group that has got its worker slots no longer reports their do not have');
+	'', 'a group that has got its worker slots no longer reports that they are missing');
 $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
 ok(leads('first'), 'the first group runs again');

@@ -147,7 +147,7 @@ if ($ENV{RAFT_LONG})
 	$cluster->empty(@lost);
 	$cluster->start_again(@lost);
 	ok( $cluster->waits($_, qr/^the group exists, but has no leader/),
-		'three emptied servers of five wait, and found no group') foreach @lost;
+		'three emptied servers of five wait, and bootstrap no group') foreach @lost;
 }
 
 done_testing();

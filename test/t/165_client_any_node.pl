@@ -45,7 +45,7 @@ ok($cluster->value($follower, q{SELECT raft_set_apply('apply_command')}),
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
 is($cluster->value($follower, "SELECT leader FROM raft_transfer_leadership('$other')"),
-	$other, 'the leadership is handed over from anywhere');
+	$other, 'the leadership is transferred from anywhere');
 $cluster->value($follower, "SELECT raft_alter_node('$leader', kind => 'learner')");
 is($cluster->value($follower, "SELECT kind FROM raft.members WHERE node = '$leader'"),
 	'learner', 'the members are changed from anywhere');

@@ -185,7 +185,7 @@ is(who(forge($leader, 'cdc', $log_id, 'boss', dbname => $_)),
 	'42501', "a request to relay is refused in database $_")
   foreach 'template1', 'missing';
 is(who(forge($leader, 'cdc', $log_id, 'boss', replication => 'database')),
-	'28000', "a member cannot ask for a WAL sender of a role that has no slots of the group");
+	'28000', "a member cannot ask for a WAL sender of a role that has no failover slots");
 is(who(forge($leader, 'cdc', $log_id, 'boss', replication => 'true')),
 	'42501', 'a member cannot ask for a physical WAL sender');
 is(code(app($leader, user => 'cdc', application_name => $relay, proof($log_id)), 'SELECT'),

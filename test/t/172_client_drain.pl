@@ -363,7 +363,7 @@ sub drains
 }
 
 ($next) = $cluster->others($leader);
-drains('a hand-over by priority', sub { configure($next, 'raft_pg.priority', 200) });
+drains('a transfer by priority', sub { configure($next, 'raft_pg.priority', 200) });
 is($leader, $next, 'the preferred node leads after a drain');
 configure($next, 'raft_pg.priority', 100);
 

@@ -1,4 +1,4 @@
-# Tools see the leader as a primary and the followers as its standbys.  Listed roles can compare LSNs
+# Tools see the leader as a primary and the followers as its standbys.  Replication roles can compare LSNs
 # between nodes, and synchronous_commit = remote_apply waits for a follower.
 
 use strict;

@@ -72,7 +72,7 @@ my @clients = map { $cluster->client($cluster->leader, dbname => $_, ordinary =>
 
 logs_once(
 	'a switchover',
-	qr/hands leadership over to node "\w": role "\S+" called/,
+	qr/transfers the leadership to node "\w": role "\S+" called/,
 	sub { run($cluster->leader, 'SELECT raft_transfer_leadership()') });
 
 my $killed = $cluster->leader;

@@ -103,10 +103,10 @@ $cluster->execute('c', 'SELECT raft_leave()');
 $cluster->set_names(qw(a b));
 $cluster->becomes(['c'],
 	'SELECT concat(subenabled, subslotname, pid) FROM pg_subscription, pg_stat_subscription',
-	'f', 'a node that has left does not use the slot of the group');
+	'f', 'a node that has left does not use the failover slot');
 $cluster->execute('c', 'DROP SUBSCRIPTION news');
 $publisher->arrives('payment',
-	"a node that has left does not drop the publisher's slot of the group");
+	"a node that has left does not drop the publisher's failover slot");
 
 $cluster->halt(qw(a c));
 $cluster->set_names('b');

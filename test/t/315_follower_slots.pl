@@ -1,4 +1,4 @@
-# Across changes of leader, a slot of the group delivers what a slot of one plain server does, for the
+# Across changes of leader, a failover slot delivers what a slot of one plain server does, for the
 # fuzzer's scripts: see ../differential/README.md.  For more of them, run
 # "make differential FEATURES=slots".
 

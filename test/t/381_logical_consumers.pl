@@ -99,8 +99,8 @@ sub lsn_warnings
 
 # --- creating slots ---
 
-is(lsn_warnings(), 0, "without slots of the group, the server's LSN draws no warning");
-is(markers_of(-1), 0, 'a database without slots of the group has no markers in its WAL');
+is(lsn_warnings(), 0, "without failover slots, the server's LSN draws no warning");
+is(markers_of(-1), 0, 'a database without failover slots has no markers in its WAL');
 
 # The second follower is away, and has to create the database's first slot while it catches up.
 $cluster->node($second)->stop;

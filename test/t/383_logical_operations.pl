@@ -1,4 +1,4 @@
-# What the tasks of an operator do to the slots of the group: replacing, upgrading and removing
+# What the tasks of an operator do to the failover slots: replacing, upgrading and removing
 # servers, copies, witnesses, settings and DROP DATABASE.  The old version's programs are in $OLD_BIN;
 # without it, pg_upgrade keeps the version.
 

@@ -1,4 +1,4 @@
-# A slot of the group delivers what a plain server's would, and a position names one event: in a
+# A failover slot delivers what a plain server's would, and a position names one event: in a
 # transaction of any size, and on every node.  An event that comes again has the same position, unless
 # the nodes may decode its transaction differently.
 

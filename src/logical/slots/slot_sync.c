@@ -334,7 +334,7 @@ has_request(void)
 	return raft_group_slot_sync_wanted(group) != raft_group_slot_sync_served(group);
 }
 
-/* Decodes up to the first entry that the consumer does not have.  Stops early if the applier makes a request. */
+/* Decodes up to the first entry that the consumer still needs.  Stops early if the applier makes a request. */
 static void
 read_confirmed(RaftSlotReader *reader)
 {

@@ -14,8 +14,8 @@ RaftFeatures - chooses the features of a random run, and counts which states the
 
 =head1 DESCRIPTION
 
-Most faults lie where two features meet.  So each seed of the fuzzer and of the torture has or does not have
-each feature, whatever others it has.  FEATURES='slots,-index workers' forces the first on and the
+Most faults lie where two features meet.  So each seed of the fuzzer and of the torture turns each feature
+on or off, independently of the others.  FEATURES='slots,-index workers' forces the first on and the
 second off.  In that list, "all" and "-all" stand for those that it does not name.
 
 =cut

@@ -55,7 +55,7 @@ my $tallies = 200;
 # The tables that can be given to RaftIndexes::migration().
 our @indexed = map { [ "$_.tally", qw(id id amount) ] } qw(own inflow);
 
-# Returns the settings with which the role "cdc" gets slots of the group.  The limit is PostgreSQL's default.
+# Returns the settings with which the role "cdc" gets failover slots.  The limit is PostgreSQL's default.
 sub settings
 {
 	return (wal_level => 'logical', max_wal_senders => 10, 'raft_pg.replication_roles' => 'cdc');

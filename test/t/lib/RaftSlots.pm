@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftSlots - a RaftDatabases with logical slots of the group, which are read in SQL
+RaftSlots - a RaftDatabases with failover slots, which are read in SQL
 
 =head1 SYNOPSIS
 

@@ -63,6 +63,7 @@ raft_log_compact(RaftLogWriter *writer, RaftIndex index)
 	saved = raft_pages_begin();
 	meta.first_pos = raft_log_position(writer->reader, index + 1);
 	meta.first_index = index + 1;
+	Assert(meta.first_pos >= writer->meta.first_pos && meta.first_pos <= meta.tail);
 	meta.commit = Max(meta.commit, index);
 	raft_log_fetch(writer, index, &entry);
 

@@ -269,10 +269,6 @@ raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos)
 void
 raft_ring_compact(RaftLogShared *shared, RaftIndex first_index, uint64 first_pos)
 {
-	/* Readers rely on the start of the log moving only forward. */
-	Assert(first_index >= pg_atomic_read_u64(&shared->first_index));
-	Assert(first_pos >= pg_atomic_read_u64(&shared->first_pos) && first_pos <= pg_atomic_read_u64(&shared->tail));
-
 	pg_atomic_write_u64(&shared->first_pos, first_pos);
 	pg_write_barrier();
 	pg_atomic_write_u64(&shared->first_index, first_index);

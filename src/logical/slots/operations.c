@@ -192,7 +192,7 @@ raft_failover_slot_acquire(const char *name)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("can no longer get changes from replication slot \"%s\"", name),
-				 errdetail("It has exceeded a limit such as \"max_slot_wal_keep_size\", or its Raft group has begun again."),
+				 errdetail("It has exceeded a limit such as \"max_slot_wal_keep_size\", or its Raft group was recovered or bootstrapped again."),
 				 errhint("Drop the slot, create it again, and copy all rows.")));
 	if (!has_slot || raft_local_slot_find(name)->is_invalid)
 		raft_reader_report_gap(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached});

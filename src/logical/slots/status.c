@@ -108,7 +108,7 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 	foreach_ptr(RaftFailoverSlot, failover_slot, group != NULL ? raft_failover_slots_read() : NIL)
 	{
 		const char *reason = failover_slot->is_lost ?
-			"It has exceeded a limit such as max_slot_wal_keep_size, or the group has begun again." :
+			"It has exceeded a limit such as max_slot_wal_keep_size, or the group was recovered or bootstrapped again." :
 			published_reason(group, failover_slot);
 		Datum		values[] = {NameGetDatum(&failover_slot->name), BoolGetDatum(failover_slot->is_lost), 0};
 		bool		nulls[lengthof(values)] = {false};
@@ -143,8 +143,9 @@ show_lsn(const RaftLocalSlot *slot, const RaftFailoverSlot *failover_slot, bool 
 }
 
 /*
- * Implements raft.slot_column(slot_name, column_name, value), through which the planner passes some
- * columns of pg_replication_slots.  For all roles, it hides that the slot sync worker has acquired a slot.
+ * Implements raft.slot_column(slot_name, column_name, value).  We make the planner wrap some columns of
+ * pg_replication_slots in a call of this function, which returns what the view should show instead of "value".
+ * For example, a slot does not look active just because our slot sync worker has acquired it.
  *
  * We tell pg_upgrade that our slots are temporary, so that it leaves them behind.  From PostgreSQL 17 on,
  * it would otherwise insist that each has consumed all WAL, which is never true while the group is running.

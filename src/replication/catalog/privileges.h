@@ -30,7 +30,7 @@ extern HeapTuple raft_acl_omit_kept(const RaftChange *change, StringInfo kept);
  */
 extern void raft_acl_restore_kept(RaftRow *row, StringInfo in);
 
-/* Returns the deleted rows of pg_shdepend, as a List of RaftChange for each dependent object. */
+/* Returns the deleted rows of pg_shdepend as a List of Lists of RaftChange, one for each dependent object. */
 extern List *raft_shdepend_deletions(const RaftChanges *changes);
 
 /*

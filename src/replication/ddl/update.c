@@ -90,8 +90,8 @@ try_lock_all(const List *relations)
 }
 
 /*
- * Checks the members, and locks our tables and views, so that the script will not have to wait.
- * Returns their OIDs.
+ * Checks that all members have loaded our version of the library.  Then locks our tables and views, so that the
+ * script of ALTER EXTENSION UPDATE will not have to wait, and returns their OIDs.
  *
  * A reader, such as a monitoring session, may keep its lock for hours.  If we waited in the lock's queue,
  * logins and commits would wait behind us.  WaitForLockers() does not queue.  After such a wait the members

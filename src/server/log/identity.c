@@ -273,7 +273,7 @@ refuse_clone(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *i
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this clone of the Raft log cannot act as its node"),
-				 errdetail("%s A clone may not have votes and entries that the node has acknowledged since.", detail),
+				 errdetail("%s A clone may be missing votes and entries that the node has acknowledged since.", detail),
 				 errhint("%s", CONFIRM_HINT)));
 }
 

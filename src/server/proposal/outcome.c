@@ -220,7 +220,7 @@ raft_describe_retention(RaftGroup *group, const RaftRetention *retention)
 		return psprintf("Some member does not have entries from index %llu on; the leader knows which.",
 						(unsigned long long) retention->from);
 	if (retention->from == 0)
-		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it does not have is unknown.",
+		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it is missing is unknown.",
 						name, timestamptz_to_str(retention->since));
 	if (retention->by == group->node_id)
 		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",

@@ -13,7 +13,7 @@ for node in a b c; do
     [ "$items" = 'apples, pears, plums' ] || fails "$node holds: $items"
     note "$node holds $items"
 done
-holds 'all three hold the same'
+holds 'all three nodes have the same rows'
 
 step "Kill the leader's server with SIGKILL"
 term=$(sql $leader 'SELECT term FROM raft_state()')
@@ -50,4 +50,4 @@ for node in a b c; do
 done
 [ "$(sql a 'SELECT count(*) FROM orders')" = 5 ] || fails 'there are not five orders'
 [ "$(digest a)" = "$(digest b)" ] && [ "$(digest b)" = "$(digest c)" ] || fails 'the states differ'
-holds 'all three hold the same: nothing was lost'
+holds 'all three nodes have the same rows: nothing was lost'

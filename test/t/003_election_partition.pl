@@ -88,7 +88,7 @@ ok($cluster->wait_leader,
 	'a follower that could not hear the leader follows again after the healing');
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 
 # The entry of raft_verify() is replaced, and the log of the next leader ends before its place.  The

@@ -51,6 +51,6 @@ waitpid $_, 0 foreach @burners;
 is($refused,                         0,       'all commands are applied');
 is($cluster->wait_leader,            $leader, 'large commands cause no change of leader');
 is($cluster->state($leader)->{term}, $term,   'large commands cause no new term');
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 done_testing();

@@ -78,7 +78,7 @@ ok($load->wait_progress($progress),
 $cluster->node($leader)->start;
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 
 # --- the worker ends, and nobody is there ---

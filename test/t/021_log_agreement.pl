@@ -24,7 +24,7 @@ is( $client->value(
 	join(',', map { $indexes[ $_ - 1 ] . "command $_" } 1 .. 20),
 	'raft_propose returns once the command is applied on its own node');
 ok($cluster->wait_applied($indexes[-1]), "the followers apply the leader's commands");
-ok($cluster->wait_same_state,            'all three hold the same');
+ok($cluster->wait_same_state,            'all three nodes have the same rows');
 
 # --- contents ---
 
@@ -45,7 +45,7 @@ ok($cluster->wait_applied($index), 'an empty command is applied');
 # --- the log can be read ---
 
 my $log = q{SELECT md5(string_agg(l::text, ';' ORDER BY l.index)) FROM raft.log l};
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 my $first =
   $cluster->value($leader, 'SELECT max(first) FROM (SELECT min(index) AS first FROM raft.log) f');
 cmp_ok($first, '>=', 1, 'raft.log shows entries');

@@ -31,7 +31,7 @@ my $result;
 my $propose = sub { RaftClient::code_of($client->query($large)) };
 is(scalar(grep { $cluster->retry('a large command', $propose) } 1 .. 60),
 	60, 'three times the capacity of the log goes through while all members are there');
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 # Commands are appended and committed, but cannot be applied: entries stay until they are.
 my $blocker = $cluster->client($leader);
@@ -56,7 +56,7 @@ is($cluster->state($leader)->{term}, $term,   'a full log causes no new term');
 $blocker->query('ROLLBACK');
 ok($cluster->retry('a large command', $propose),
 	'proposals are accepted again once the entries of a full log can be applied');
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 # A member that is away gets three quarters of the log.  One that is joining gets more, because it
 # would have to take its snapshot again.

@@ -106,7 +106,7 @@ ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}),
 	'the group continues after a flusher was terminated');
 is($cluster->state($leader)->{term},
 	$term, "neither a follower's slow disk nor a new flusher causes a new term");
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 # --- a disk that is stuck for good ---
 

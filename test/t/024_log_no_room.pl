@@ -69,7 +69,7 @@ like(
 	log_of($leader),
 	qr/LOG:  Raft log has room for another leader again/,
 	'the server log says that there is room for another leader again');
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 # --- no byte is left ---
 

@@ -30,7 +30,7 @@ is($module->value('SELECT hold(2000, 2000, 8)'),
 	1500, 'with a slow disk, a batch waits for clients for a part of a flush');
 is($module->value('SELECT hold(900000, 900000, 8)'),
 	50000, 'a batch never waits long for clients, however slow the disk is');
-is($module->value('SELECT hold(2000, 2000, 1)'),  0, 'a batch does not wait for a single client');
+is($module->value('SELECT hold(2000, 2000, 1)'),  0, 'with one client, the leader does not delay a proposal to batch it');
 is($module->value('SELECT hold(200, 900000, 8)'), 0, 'one long flush is no slow disk');
 
 $module->value(

@@ -38,7 +38,7 @@ foreach my $round (1 .. ($ENV{RAFT_LONG} ? 4 : 1))
 }
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 RaftLoad::check_the_check($cluster, 'a', $history);
 

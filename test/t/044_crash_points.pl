@@ -61,7 +61,7 @@ foreach my $step (@walk)
 }
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 
 done_testing();

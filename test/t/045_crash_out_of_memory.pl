@@ -80,7 +80,7 @@ $points{$leader}->wait_reached('iteration');
 ok($cluster->wait_leader, 'a node worker comes back by itself');
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 foreach my $name ($cluster->names)
 {

@@ -59,7 +59,7 @@ is($cluster->wait_leader, $leader,   'short writes cause no change of leader');
 is(connects(),            $connects, 'short writes break no stream');
 
 my $history = $load->stop;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 RaftLoad::check($cluster, $history);
 
 done_testing();

@@ -98,7 +98,7 @@ sub put_back
 # --- a base backup of the running server ---
 
 $cluster->propose($leader, "before $_") foreach 1 .. 3;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 $node->backup('running');
 my $kept = lose_all_but($node->backup_dir . '/running', 'a base backup');
 put_back($kept);
@@ -146,7 +146,7 @@ $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'a clone acts as the node once its identity is confirmed');
 ok( $cluster->on_leader(q{SELECT raft_propose('after the move'::text)}),
 	'a moved node takes part once its identity is confirmed');
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 is( $cluster->value(
 		$copied, 'SELECT count(*) FROM raft.confirmations WHERE confirmed_by = current_user'),
 	1,

@@ -56,7 +56,7 @@ sub follow
 # --- set back to a state before a start that the others know about ---
 
 $cluster->propose($leader, "before $_") foreach 1 .. 3;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 $node->stop;
 my $old = RaftDirectory::copy($node->data_dir, $node->data_dir . '.old');
 $node->start;

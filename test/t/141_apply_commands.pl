@@ -73,7 +73,7 @@ is($result->{error}{C},
 	'23514', 'a command that fails by its own fault: the proposer gets the error');
 is($result->{error}{M}, 'wrong command', 'the proposer of a failed command gets its message');
 ok($cluster->propose($leader, 'right'), 'the next command is applied');
-ok($cluster->wait_same_state,           'all three hold the same');
+ok($cluster->wait_same_state,           'all three nodes have the same rows');
 my $failures = q{SELECT string_agg(index || ' ' || term || ' ' || sqlstate || ' ' || message, ', ')
 	FROM raft.failures};
 my $expected = $cluster->value($leader, $failures);

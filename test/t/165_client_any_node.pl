@@ -75,7 +75,7 @@ is($cluster->value($follower, "SELECT raft_resolve_request('$id')"),
 $cluster->start_again($leader);
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 
 # --- reads ---
 

@@ -32,7 +32,7 @@ sub wait_peer
 
 my ($away, $other) = $cluster->others($leader);
 $cluster->propose($leader, "before $_") foreach 1 .. 20;
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 wait_peer(
 	$leader, $away,
 	'flush_lag_entries = 0 AND flush_lag = interval $$0$$ AND last_error IS NULL',

@@ -32,7 +32,7 @@ sub wait_view
 	return $view;
 }
 
-ok($cluster->wait_same_state, 'all three hold the same');
+ok($cluster->wait_same_state, 'all three nodes have the same rows');
 foreach my $name ($cluster->names)
 {
 	my $view = wait_view(

@@ -235,7 +235,7 @@ $proposer->send_query(q{SELECT raft_propose('during the copy')});
 is($watcher->value($last), $before, "a follower's command waits for the end of a copy");
 $stop->clear('template_counted');
 is(join(' ', map { RaftDatabases::describe($_->answer) } $copiers[0], $proposer),
-	'ok ok', 'a copy and a command that has waited for it both succeed');
+	'ok ok', 'raft_propose() waits while its database is copied as a template, and both succeed');
 $_->close foreach $proposer, $watcher;
 owner('DROP DATABASE tenant');
 

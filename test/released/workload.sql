@@ -10,7 +10,7 @@ ALTER ROLE clerk SET work_mem = '7MB';
 GRANT ALL ON SCHEMA public TO shop;
 SELECT raft_alter_system('temp_buffers', '7MB');
 SET ROLE shop;
-SELECT pg_create_logical_replication_slot('cdc', 'pgoutput') WHERE current_setting('wal_level') = 'logical';
+SELECT pg_create_logical_replication_slot('feed', 'pgoutput') WHERE current_setting('wal_level') = 'logical';
 
 -- definitions, and values of each form
 CREATE TYPE state AS ENUM ('open', 'paid');

@@ -292,7 +292,7 @@ draw_write(LogModel *model, LogChange *change)
 	uint64		room = log_model_free(model);
 
 	write->term = model->term + (draw(model, 4) == 0 ? 1 + draw(model, 3) : 0);
-	write->vote = write->term > model->term || draw(model, 10) == 0 ? draw(model, 4) : model->vote;
+	write->vote = write->term > model->term || (model->vote == 0 && draw(model, 10) == 0) ? draw(model, 4) : model->vote;
 	write->lease_length = draw(model, 10) == 0 ? draw(model, 1000) : model->lease_length;
 	write->first = model->last + 1;
 	if (draw(model, 4) == 0 && low <= model->last)

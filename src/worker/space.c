@@ -155,14 +155,14 @@ raft_node_batch_room(RaftNode *node)
 static RaftTime
 end_of_patience(const RaftNode *node, RaftTime since)
 {
-	uint64		ms = raft_wait_timeout_ms > 0 ? (uint64) raft_wait_timeout_ms * 9 / 10 : PG_UINT64_MAX;
+	uint64		us = raft_wait_timeout_ms > 0 ? (uint64) raft_wait_timeout_ms * 900 : PG_UINT64_MAX;
 
 	for (uint32 i = 0; i < node->published.n_peers; i++)
 	{
 		if (node->published.peers[i].health == RAFT_STUCK)
-			ms = Min(ms, STUCK_PATIENCE_MS);
+			us = Min(us, (uint64) STUCK_PATIENCE_MS * 1000);
 	}
-	return ms == PG_UINT64_MAX ? ms : since + ms * 1000;
+	return us == PG_UINT64_MAX ? us : since + us;
 }
 
 /*

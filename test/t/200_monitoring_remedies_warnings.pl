@@ -176,7 +176,7 @@ sub drop_slot
 	sql($_, app => "SELECT pg_drop_replication_slot('$slot')") foreach @_;
 	return;
 }
-sub drop_slot { return $cluster->as_consumer("SELECT pg_drop_replication_slot('$_[0]')"); }
+sub drop_failover_slot { return $cluster->as_consumer("SELECT pg_drop_replication_slot('$_[0]')"); }
 
 my @plants = (
 	{   problem => 'missing preload',
@@ -215,7 +215,8 @@ my @plants = (
 		follow  => sub { restart(@all) } },
 	{   problem => 'no room',
 		plant   => sub { $cluster->configure(['b'], max_groups => 2); restart('b') },
-		shows   => 'b setting raft_pg.max_groups; b no room raft_pg.max_groups',
+		# PostgreSQL 18 derives io_max_concurrency from the number of processes.
+		shows => qr/^(b setting io_max_concurrency; )?b setting raft_pg.max_groups; b no room raft_pg.max_groups$/,
 		remedy  =>
 		  'Increase that setting on that server, and restart it, but only while raft_check() has no error about another server, and no missing preload.',
 		follow =>
@@ -390,7 +391,7 @@ my @plants = (
 				  q{SELECT pg_create_logical_replication_slot('hopeful', 'pgoutput', failover => true)}
 			);
 		},
-		shows  => 'app a failover slot hopeful',
+		shows  => 'app a unsynchronized slot hopeful',
 		remedy => 'Connect its consumer to this server only, with failover = false.',
 
 		# This is what a subscriber sends for ALTER SUBSCRIPTION ... SET (failover = false).
@@ -424,7 +425,7 @@ my @plants = (
 		remedy => q{Let the slot's consumer catch up, and remove any cause that the detail names.},
 		follow => sub { $cluster->changes(get => $_[0]{object}) },
 		repeat => 1,
-		clean  => sub { drop_slot('live') } },
+		clean  => sub { drop_failover_slot('live') } },
 	{   problem => 'lost slot',
 		plant   => sub {
 			$cluster->create_slot('dead');
@@ -433,7 +434,7 @@ my @plants = (
 		},
 		shows  => 'app a lost slot dead',
 		remedy => 'Drop it, and let its consumer copy all rows again.',
-		follow => sub { drop_slot($_[0]{object}) } },
+		follow => sub { drop_failover_slot($_[0]{object}) } },
 	{   problem => 'stalled subscription',
 		plant   => sub {
 			$publisher = RaftPublisher->new($cluster);

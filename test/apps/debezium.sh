@@ -29,7 +29,7 @@ received()
 create_consumer()
 {
     fetch_jars org.slf4j:slf4j-{api,simple}:2.0.17 io.debezium:debezium-{embedded,connector-postgres}:$version
-    start_haproxy /on-marked-down/d
+    start_haproxy '/on-marked-down/d; /tcp-request/d'
     owner_sql "CREATE TABLE stock AS SELECT generate_series(1, $STOCK) AS id; ALTER TABLE stock ADD PRIMARY KEY (id);
         CREATE TABLE signals (id text PRIMARY KEY, type text NOT NULL, data text);
         GRANT INSERT ON signals TO cdc"

@@ -23,6 +23,7 @@
 #include "session/preconditions.h"
 #include "status/status.h"
 #include "util/catalog_rows.h"
+#include "util/injection_point.h"
 #include "utils/array.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -226,6 +227,7 @@ Datum
 raft_sql_report(PG_FUNCTION_ARGS)
 {
 	raft_check_may_ask();
+	raft_injection_point("report");
 	return return_rows(fcinfo, raft_own_report(PG_GETARG_BOOL(0)));
 }
 

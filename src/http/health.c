@@ -71,8 +71,9 @@ measure_lag(RaftNodeHealth *node)
 		(double) Max(GetCurrentTimestamp() - since, 1) / USECS_PER_SEC;
 
 	/*
-	 * The rows of a large transaction are in earlier entries, its chunks, which take effect only with its last entry.
-	 * The chunks may also belong to a transaction that is still open, so we count them only if the applier is slow.
+	 * The rows of a large transaction are in earlier entries, its chunks, which take effect only
+	 * with its last entry. The chunks may also belong to a transaction that is still open, so we
+	 * count them only if the applier is slow.
 	 */
 	if (oldest_chunk != 0 && node->lag_seconds >= CHUNK_LAG_S)
 		applied = Min(applied, oldest_chunk - 1);
@@ -103,8 +104,8 @@ judge_node(RaftGroup *group)
 	node->is_writable = serves && is_available && node->leadership.is_current && !raft_group_quorum_awaits_snapshot(group);
 
 	/*
-	 * A follower goes on serving reads during the election after a crash.  A leader that falls silent is different:
-	 * we cannot tell that from being cut off ourselves.
+	 * A follower goes on serving reads during the election after a crash.  A leader that falls
+	 * silent is different: we cannot tell that from being cut off ourselves.
 	 */
 	node->is_readable = serves && (is_available || status->is_disk_full) && node->has_data &&
 		(node->leadership.has_quorum || (status->leader == 0 && is_recent(status->leader_contact, 1)));

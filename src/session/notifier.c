@@ -211,8 +211,8 @@ notify_function(RaftGroup *group, const NodeState *state)
 		return;
 
 	/*
-	 * Until the call has succeeded, record that we do not know what the function has been told.
-	 * On a leader we use RAFT_NOTIFYING_LEADER for that, which also makes the launcher cancel the
+	 * Until the call has succeeded, record that we do not know what the function has been told. On
+	 * a leader we use RAFT_NOTIFYING_LEADER for that, which also makes the launcher cancel the
 	 * call if the node ceases to lead.
 	 */
 	raft_group_set_notified(group,

@@ -194,6 +194,26 @@ raft_server_is_new(const RaftAnswer *answer)
 	return answer->is_not_ready && answer->error != NULL && strstr(answer->error, "has not created role") != NULL;
 }
 
+/*
+ * A server that installs its first Raft snapshot gives all objects new OIDs, and terminates its sessions.  Our query
+ * can fail at that moment, which must not make the server look unreachable.  A new session does not have the problem.
+ */
+void
+raft_cluster_ask(RaftAnswer *answers, int n, const char *self_name, int timeout_ms)
+{
+	RaftAnswer *questions = memcpy(palloc(n * sizeof(RaftAnswer)), answers, n * sizeof(RaftAnswer));
+
+	raft_ask_members(answers, n, self_name, timeout_ms);
+	for (int i = 0; i < n; i++)
+	{
+		if (!answers[i].reached || answers[i].error == NULL || answers[i].has_timed_out)
+			continue;
+		answers[i] = questions[i];
+		raft_ask_members(&answers[i], 1, self_name, timeout_ms);
+	}
+	pfree(questions);
+}
+
 /* Keeps only ASCII of the messages in a report that has come in another encoding. */
 static void
 clean_messages(RaftAnswer *report)
@@ -232,7 +252,7 @@ ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
 		if (i != cluster->self)
 			answers[n++] = (RaftAnswer) {member->name, member->conninfo, query,.check = RAFT_REFUSE_OTHER_GROUP,.group = group};
 	}
-	raft_ask_members(answers, n, cluster->self >= 0 ? cluster->servers[cluster->self].member.name : raft_node_name,
+	raft_cluster_ask(answers, n, cluster->self >= 0 ? cluster->servers[cluster->self].member.name : raft_node_name,
 					 raft_connect_timeout_ms);
 	n = 0;
 	for (int i = 0; i < cluster->n_servers; i++)

@@ -279,7 +279,7 @@ ask_for_facts(AllFacts *all, const bool *is_asked, const char *database, const c
 			answers[i].error = NULL;
 		}
 	}
-	raft_ask_members(answers, cluster->n_servers, cluster->servers[cluster->self].member.name, FACTS_TIMEOUT_MS);
+	raft_cluster_ask(answers, cluster->n_servers, cluster->servers[cluster->self].member.name, FACTS_TIMEOUT_MS);
 	for (int i = 0; i < cluster->n_servers; i++)
 	{
 		if (is_asked[i] && answers[i].error != NULL)

@@ -6,6 +6,7 @@ use warnings;
 
 use JSON::XS ();
 use RaftCluster;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '4s' });
@@ -33,6 +34,17 @@ sub wait_view
 }
 
 ok($cluster->wait_same_state, 'all three nodes have the same rows');
+
+# A server's first snapshot ends its sessions like this.
+my $report = RaftInjection->new($cluster, $away);
+my $asking = $cluster->client($leader);
+$report->set('report', 'wait');
+$asking->send_query("SELECT state FROM raft_cluster WHERE node = '$away'");
+kill 'TERM', $report->wait_reached('report');
+$report->clear('report');
+is($asking->answer->{rows}[0][0], 'running', 'a server that ends our session just once is asked again');
+$asking->close;
+
 foreach my $name ($cluster->names)
 {
 	my $view = wait_view(

@@ -175,8 +175,8 @@ defer_unlinks(const RaftRelFile *files, int n)
 	for (int i = 0; i < n; i++)
 	{
 		/*
-		 * Do not keep the old file of a shared catalog: even a session that sends a Raft snapshot, and therefore
-		 * reads old versions of this database's tables, uses the new file.
+		 * Do not keep the old file of a shared catalog: even a session that sends a Raft snapshot,
+		 * and therefore reads old versions of this database's tables, uses the new file.
 		 */
 		if (raft_rel_file_database(files[i]) != MyDatabaseId)
 			continue;

@@ -489,7 +489,10 @@ time_out(Asking *asking, long waited_ms)
 
 		if (asking->questions[i].state != ASK_DONE &&
 			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->extends_timeout_arg)))
+		{
 			fail_question(&asking->questions[i], psprintf("no answer within %ld ms", waited_ms));
+			asking->questions[i].answer->has_timed_out = true;
+		}
 	}
 }
 

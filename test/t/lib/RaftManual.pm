@@ -358,7 +358,7 @@ sub perform
 # other scripts.
 sub not_executed
 {
-	my $others = join '', slurp_file("$top/test/containers"),
+	my $others = join '', map({ slurp_file($_) } "$top/test/containers", glob "$top/test/apps/*.sh"),
 	  grep { /^use RaftManual;/m } map { slurp_file($_) }
 	  grep { !m{/\Q$FindBin::RealScript\E$} } glob "$top/test/t/*.pl";
 	my @missed;

@@ -24,7 +24,7 @@ sub becomes_in
 	foreach my $database (@$databases)
 	{
 		local $cluster->{database} = $database;
-		$cluster->becomes($names, $query, $expected, "$name, in $database");
+		$cluster->becomes($names, $query, $expected, $database eq $databases->[0] ? $name : "$name, in $database");
 	}
 	return;
 }

@@ -60,7 +60,7 @@ run_on_commit_actions(XactEvent event)
 
 /*
  * Step 1: finishes a login.  PostgreSQL has no hook for the end of InitPostgres(), but that function commits a
- * transaction.  In all later transactions, these modules have no effect.
+ * transaction.  In later transactions, these modules have nothing new to do.
  */
 static void
 finish_login(XactEvent event)

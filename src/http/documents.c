@@ -22,9 +22,6 @@
 /* How many leaders the status page shows. */
 #define RECENT_LEADERS	12
 
-/* The shortest time for which /cluster waits for a peer. */
-#define MIN_PEER_TIMEOUT_MS	1000
-
 /*
  * The query for the leaders, as JSON values.  Two of the reasons in worker/reasons.c and membership/transfer.c
  * quote an error or a role, which we remove.

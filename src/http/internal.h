@@ -80,6 +80,9 @@ extern RaftTime raft_http_watch_server(void);
 
 /* --- documents.c --- */
 
+/* The shortest time for which /cluster waits for a peer. */
+#define MIN_PEER_TIMEOUT_MS	1000
+
 /* The columns of the single row that the two tasks below return.  Each is finished text, or NULL. */
 typedef enum RaftDocumentPart
 {

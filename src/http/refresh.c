@@ -125,7 +125,7 @@ start_refresh(Source *source)
 	refresh->answer.name = source->name;
 	launch_inspector(source, refresh);
 	refresh->deadline = refresh->inspector == NULL ? refresh->started :
-		raft_deadline_in((long) source->timeouts * Max(raft_connect_timeout_ms, 1000));
+		raft_deadline_in((long) source->timeouts * Max(raft_connect_timeout_ms, MIN_PEER_TIMEOUT_MS));
 	source->running = refresh;
 	source->expires = 0;
 	source->is_wanted = source->is_outdated = false;

@@ -144,8 +144,9 @@ typedef struct RaftJoinRequest
 	char	   *place;			/* the joining database's location, as its own server sees it */
 	char	   *environment;	/* the joining server's result of raft_environment(), which the
 								 * leader checks against its own */
-	int64		number;			/* key of an advisory lock that the joining session holds; by it
-								 * the leader recognizes that database when it connects back */
+	int64		number;			/* key of an advisory lock that the joining session holds; the
+								 * leader connects back and looks for this lock, to be sure that it
+								 * has reached the joining database */
 	char	   *join_to;		/* connection string by which the caller has reached this node */
 	pg_uuid_t  *clone_of;		/* if the joining database is a physical copy of a member, the id
 								 * of that member's group; else NULL */

@@ -166,7 +166,7 @@ end_of_patience(const RaftNode *node, RaftTime since)
 }
 
 /*
- * Returns true if a proposal should stay in the queue until the logs have room for it.
+ * Returns true if a proposal should stay in the queue until our log and a majority's logs have room for it.
  *
  * The timeout counts from the start of the shortage, not for each proposal.  Otherwise transactions
  * would keep waiting, and their locks would block the Raft snapshot that makes room.

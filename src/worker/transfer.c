@@ -3,7 +3,7 @@
  * transfer.c
  *	  Leadership transfers: requested by a session, planned by the core, or because this process ends.
  *
- * The core plans a transfer if a member has a higher priority, or if this node has lost its vote.  Requested and
+ * The core plans a transfer if a member has a higher priority, or if this node is no longer a voter.  Requested and
  * planned transfers drain the clients first (server/group/drain.c).  An unhealthy leader does not wait for that:
  * the core transfers the leadership by itself.
  *
@@ -18,8 +18,7 @@
  *
  * In a failover, the other groups let the main group elect its leader first, and then campaign on that
  * server.  But the logs decide who can win each election.  So a node that wins on the wrong server
- * is only an interim leader.  It admits no clients, whose sessions would end a second time, and transfers the
- * leadership as soon as it can.  If it cannot do so in time, it serves them after all.
+ * is only an interim leader.  It transfers the leadership as soon as it can, and admits no clients until then, because the transfer would end their new sessions.  If the transfer takes too long, it serves them after all.
  *
  *-------------------------------------------------------------------------
  */

@@ -74,7 +74,10 @@ extern void raft_failover_slot_filter_commands(StringInfo in, StringInfo out);
  */
 extern void raft_failover_slot_filter_log(ErrorData *edata);
 
-/* Raises max_wal_senders to make room for the relay of each consumer.  Called from _PG_init(). */
+/*
+ * Doubles max_wal_senders, because a consumer of a failover slot occupies two WAL senders: the one to which it
+ * has connected, and the one to which that process relays it.  Called from _PG_init().
+ */
 extern void raft_failover_slot_add_senders(void);
 
 #endif							/* RAFT_LOGICAL_SLOTS_H */

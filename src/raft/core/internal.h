@@ -246,7 +246,8 @@ struct RaftCore
 	RaftOp		written;		/* number of the last write started */
 	RaftOp		synced;			/* number of the last durable write; <= written */
 	RaftOp		durable_op;		/* the write that made entry "durable" durable; 0 = it was at boot */
-	uint32_t	n_pending;		/* length of "pending", whose ops ascend, all in (synced, written] */
+	uint32_t	n_pending;		/* length of "pending", which has only writes that are not durable
+								 * yet, ordered by their numbers */
 	RaftPending pending[RAFT_MAX_PENDING];
 	uint32_t	n_held;
 	RaftHeld	held[RAFT_MAX_HELD];

@@ -54,7 +54,7 @@ snapshot_compacted(RaftCore *core, RaftIndex upto)
 	if (upto < core->trail.first)
 		return;
 	trail_compact(&core->trail, upto);
-	core->blocked = false;		/* there are fewer term runs now */
+	core->blocked = false;		/* the trail may now have room for entries of another term */
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		snapshot_look_for_lagging(core, &core->progress[i]);
 }

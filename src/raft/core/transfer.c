@@ -236,10 +236,9 @@ give_up(RaftCore *core)
 /*
  * Starts a transfer that the host has not requested: to a peer that is healthier or has a higher
  * priority, because we are a witness, or because we are no longer a voter.  In the last case we
- * wait until this is committed, and the members removed with us know of their removal.
+ * wait until that configuration is committed, and the members removed with us know of their removal.
  *
- * Between healthy nodes there is no hurry, so a host that drains its clients first chooses the
- * time.
+ * Between healthy nodes there is no hurry, so if the host wants to drain its clients beforehand, we let it choose the time.
  */
 static void
 start_if_due(RaftCore *core)

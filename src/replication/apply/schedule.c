@@ -211,7 +211,10 @@ raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const 
 	int			doublings = 0;
 	ErrorData  *error;
 
-	/* If the previous attempt was blocked too, and nothing is new, we have nothing better to do. */
+	/*
+	 * If the previous attempt was blocked too, and no job has been requested since, then no other
+	 * work is waiting.  So this attempt may wait longer for its locks; see wait_limit().
+	 */
 	if (blocked != NULL && attempt.is_blocked && attempt.requests == requests)
 		doublings = Min(blocked->attempts, MAX_DOUBLINGS);
 	attempt = (Attempt) {.group = group,.requests = requests,.doublings = doublings};

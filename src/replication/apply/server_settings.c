@@ -120,7 +120,9 @@ least_value(const char *name)
 	return INT_MIN;
 }
 
-/* Raises an ERROR if we can tell that this server would not start with a valid value ("" = reset). */
+/*
+ * Raises an ERROR if we can tell that a value, although it is valid for its setting, would prevent this server from starting.  An empty value stands for a reset.
+ */
 static void
 check_start(const char *name, const char *value)
 {

@@ -268,7 +268,7 @@ record_failure(const void *arg, const ErrorData *error)
 	bool		has_yielded = raft_error_is_yield(error);
 
 	if (has_yielded && task->kind > RAFT_TASK_VACUUM)
-		return;					/* the abort has brought its rows back */
+		return;					/* the abort has left the task in its table, so it will run again */
 	raft_session_begin();
 	raft_task_delete(task);
 	if (has_yielded || task->kind == RAFT_TASK_REINDEX)

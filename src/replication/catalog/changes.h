@@ -39,7 +39,8 @@ typedef struct RaftChanges
 	List	   *relations;		/* a RaftFileChange (files.h) for each non-temporary relation whose
 								 * row of pg_class was inserted, updated or deleted */
 	RaftVersionCounts counts;	/* all tuples that were found, even if they are not sent */
-	bool		is_final;		/* found for COMMIT, rather than for a step (steps.c)? */
+	bool		is_final;		/* true if found at COMMIT, false if found earlier, to send a part
+								 * of a running transaction ahead (steps.c) */
 	bool		is_refused;		/* true if a step cannot be replicated; the rest is incomplete */
 } RaftChanges;
 

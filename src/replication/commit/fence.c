@@ -92,7 +92,7 @@ static RaftGroup *awaited = NULL;
 
 /*
  * Returns true if writers must wait, because the write fence is raised or this is an interim leader.  An
- * interim leader, which is about to transfer the leadership, publishes no leader (worker/transfer.c).
+ * interim leader, which is about to transfer the leadership, shows in shared memory that the group has no leader (worker/transfer.c).
  */
 bool
 raft_fence_holds_writers(RaftGroup *group)
@@ -294,9 +294,9 @@ raft_fence_committer(RaftGroup *group)
 
 	/*
 	 * If an orphan raised the write fence after this transaction's last statement, the transaction
-	 * may normally still commit, since it cannot have touched the orphan's rows. Deny that to a
-	 * transaction with deferrable constraints or DDL: those do work at COMMIT, which may have
-	 * waited for the orphan's locks.
+	 * may normally still commit, since it cannot have touched the orphan's rows. That does not
+	 * hold for a transaction with deferrable constraints or DDL, because its COMMIT executes
+	 * further checks and changes, which may have waited for the orphan's locks.
 	 */
 	if (tracked.since != RAFT_NOT_SINCE && tracked.since != raft_order_fence_raises(group) &&
 		(raft_changes_definitions() || raft_writeset_has_deferrable()))

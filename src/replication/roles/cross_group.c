@@ -70,7 +70,7 @@ typedef struct Finish
 /* The databases of the current transaction's participants (OIDs), in TopTransactionContext. */
 static List *participants = NIL;
 
-/* The current transaction's request id, if it has participants. */
+/* The current transaction's request id, if other groups take part in its commit. */
 static pg_uuid_t request_id;
 
 bool

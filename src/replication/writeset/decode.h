@@ -84,9 +84,7 @@ extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, Relation table);
 
 /*
- * If the columns of a table header are encoded exactly like "columns", an earlier result of
- * raft_decode_columns(), this skips them, makes these the decoder's current columns, and returns
- * true.  Otherwise returns false, and reads nothing.
+ * Avoids decoding the same list of columns twice.  "columns" is an earlier result of raft_decode_columns().  If the table header has exactly the same bytes, we skip these bytes, make "columns" the decoder's current columns, and return true.  Otherwise returns false, and reads nothing.
  */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 

@@ -78,7 +78,9 @@ function_may_write(Oid function, void *context)
 	return function >= FirstNormalObjectId || func_volatile(function) == PROVOLATILE_VOLATILE;
 }
 
-/* Tree walker: returns true if an expression may write.  A domain's constraints are not in the tree. */
+/*
+ * Tree walker: returns true if an expression may write.  A domain's constraints are not in the tree, so we assume that any cast to a domain does.
+ */
 static bool
 expression_may_write(Node *node, void *context)
 {

@@ -105,9 +105,10 @@ typedef struct RaftTargets
 	bool		will_prepare;
 
 	/*
-	 * Set by the caller for each segment, if DDL may have left tables without their indexes.  It
-	 * is called at most once, with no table open, before rows for which an index may call a
-	 * function. That function might otherwise scan one of these tables for each row.
+	 * Set by the caller for each segment, if DDL may have left tables without their indexes.  We
+	 * call it at most once, with no table open, before we store rows into a table whose indexes
+	 * may call a user's function.  Without the indexes, the user's function might scan a whole
+	 * table for each row.
 	 */
 	void		(*build_indexes) (void *arg);
 	void	   *build_arg;

@@ -271,8 +271,8 @@ put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
 	raft_copy_text(clipped.message, sizeof(clipped.message), message);
 
 	/*
-	 * Write nothing unless the backend still waits for this command: it may be reading the
-	 * message.
+	 * Write only while the backend still waits for this command.  Once the slot has a result, the
+	 * backend may be reading its message.
 	 */
 	slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
 	if (slot == NULL)

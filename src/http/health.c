@@ -73,7 +73,8 @@ measure_lag(RaftNodeHealth *node)
 	/*
 	 * The rows of a large transaction are in earlier entries, its chunks, which take effect only
 	 * with its last entry. The chunks may also belong to a transaction that is still open, so we
-	 * count them only if the applier is slow.
+	 * count them only if the applier is slow.  The applier cannot tell us more, since it may be
+	 * blocked long before it reads that last entry.
 	 */
 	if (oldest_chunk != 0 && node->lag_seconds >= CHUNK_LAG_S)
 		applied = Min(applied, oldest_chunk - 1);

@@ -35,7 +35,8 @@ typedef struct Source
 	int			timeouts;		/* how many times raft_pg.connect_timeout the task may take */
 
 	bool		is_wanted;
-	bool		is_outdated;	/* a server's state has changed since the last refresh began */
+	bool		is_outdated;	/* a server's state has changed since the last refresh began, which
+								 * may still be running */
 	Refresh    *running;		/* may be NULL */
 	Refresh    *finished;		/* NULL before the first has ended */
 	RaftTime	expires;		/* when that one ceases to be fresh */

@@ -102,10 +102,10 @@ publish_links(RaftNode *node)
 /*
  * Notes whether this node has applied all that its leader has committed, and when that was last so.  If it was so
  * at the previous call, as in an idle group, then any entry that is missing has only just been committed, so the
- * lag starts now.
+ * lag starts at "now".
  */
 static void
-note_caught_up(RaftNode *node, const RaftStatus *status)
+note_caught_up(RaftNode *node, const RaftStatus *status, TimestampTz now)
 {
 	RaftGroupStatus *out = &node->status;
 	bool		was_caught_up = node->is_caught_up;
@@ -113,7 +113,7 @@ note_caught_up(RaftNode *node, const RaftStatus *status)
 	out->leader_commit = Max(out->leader_commit, status->commit);
 	node->is_caught_up = status->has_quorum && raft_group_visible(node->group) >= out->leader_commit;
 	if (was_caught_up || node->is_caught_up)
-		out->caught_up_at = GetCurrentTimestamp();
+		out->caught_up_at = now;
 }
 
 static RaftTerm
@@ -151,6 +151,7 @@ raft_node_publish(RaftNode *node)
 	RaftGroup  *group = node->group;
 	RaftGroupStatus *out = &node->status;
 	RaftStatus *status = &node->published;
+	TimestampTz now = GetCurrentTimestamp();
 	bool		stalled;
 
 	raft_core_status(node->core, status);
@@ -165,14 +166,13 @@ raft_node_publish(RaftNode *node)
 	out->last_term = raft_core_term_at(node->core, status->last);
 	out->durable = status->durable;
 	out->commit = status->commit;
-	note_caught_up(node, status);
+	note_caught_up(node, status, now);
 	out->floor = status->floor;
 	out->remote_applied = Max(out->remote_applied, status->remote_applied);
 	if (status->awaited > raft_group_awaited(group))
 		raft_group_await_remote_apply(group, status->awaited);
 	raft_peers_set_last_entry(node->peers, status->last, status->term);
-	out->leader_contact = (status->leader_contact == 0) ? 0
-		: GetCurrentTimestamp() - (TimestampTz) (node->now - status->leader_contact);
+	out->leader_contact = status->leader_contact == 0 ? 0 : now - (TimestampTz) (node->now - status->leader_contact);
 	out->log_capacity = raft_log_capacity(node->writer);
 	out->log_bytes = raft_log_used(node->writer);
 	out->health = status->health;

@@ -37,6 +37,33 @@ SELECT pg_logical_emit_message(true, 'shop', 'within a transaction');
 SELECT pg_logical_emit_message(false, 'shop', 'at once');
 ANALYZE orders;
 
+-- changes of privileges and roles, of which only the difference is sent
+GRANT SELECT, UPDATE (note) ON orders TO clerk, admin, PUBLIC;
+REVOKE SELECT ON orders FROM admin;
+RESET ROLE;
+CREATE ROLE auditor IN ROLE shop, clerk;
+REVOKE shop, clerk FROM auditor;
+GRANT SET ON PARAMETER log_statement TO clerk, auditor;
+REVOKE SET ON PARAMETER log_statement FROM clerk;
+ALTER ROLE auditor RENAME TO inspector;
+COMMENT ON ROLE inspector IS 'renamed';
+
+-- a transaction with a replication origin
+SELECT pg_replication_origin_create('branch');
+SELECT pg_replication_origin_session_setup('branch');
+BEGIN;
+SELECT pg_replication_origin_xact_setup('0/4711', '2000-01-01');
+INSERT INTO keyless VALUES (99, 'from the branch');
+COMMIT;
+SELECT pg_replication_origin_session_reset();
+SET ROLE shop;
+
+-- an update of a unique column, without the row's large value
+CREATE TABLE documents (id int PRIMARY KEY, name text UNIQUE, body text);
+INSERT INTO documents SELECT 1, 'draft', string_agg(md5(n::text), '') FROM generate_series(1, 300) n;
+UPDATE documents SET name = 'final';
+REINDEX TABLE documents;
+
 -- a transaction with DDL that takes several entries
 CREATE TABLE emptied (n int);
 INSERT INTO emptied VALUES (1);

@@ -60,7 +60,9 @@ sub effects
 		q{SELECT rolname, rolcanlogin, rolconnlimit, rolconfig, pg_has_role(oid, 'shop', 'MEMBER') FROM pg_roles;
 		SELECT * FROM totals; SELECT name, value FROM raft.settings; SELECT name, plugin FROM raft.failover_slots;
 		SELECT request_id, sqlstate FROM raft.requests; SELECT apply_function FROM raft.applied;
-		SELECT table_name FROM raft.tables; SELECT gid, owner FROM pg_prepared_xacts});
+		SELECT table_name FROM raft.tables; SELECT gid, owner FROM pg_prepared_xacts;
+		SELECT rolname, has_parameter_privilege(oid, 'log_statement', 'SET'), shobj_description(oid, 'pg_authid') FROM pg_roles;
+		SELECT name, remote_lsn FROM raft.origins});
 
 	die "pg_dump: $errors" if $errors ne '';
 	return [ sort grep { !/^(\\(un)?restrict|SECURITY LABEL FOR raft_pg) / } split /\n/,

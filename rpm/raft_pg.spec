@@ -6,10 +6,10 @@
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
 
 # The version as META.json spells it, which names the source archive.
-%global sversion 1.0.0-rc3
+%global sversion 1.0.0-rc4
 
 Name:           %{sname}_%{pgmajorversion}
-Version:        1.0.0~rc3
+Version:        1.0.0~rc4
 Release:        1%{?dist}
 Summary:        High availability by Raft consensus for PostgreSQL %{pgmajorversion}
 License:        PostgreSQL
@@ -55,5 +55,5 @@ export QA_RPATHS=0x0002
 %{pginstdir}/share/extension/%{sname}--*.sql
 
 %changelog
-* Sun Jan 03 2027 The raft_pg authors - 1.0.0~rc3-1
-- Third release candidate: see CHANGELOG.md.
+* Tue Jan 05 2027 The raft_pg authors - 1.0.0~rc4-1
+- The candidate for the first release: see CHANGELOG.md.

@@ -37,7 +37,7 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-const char *const raft_library_version = "1.0rc3";
+const char *const raft_library_version = "1.0rc4";
 
 const char *const raft_sql_versions[] = {"1.0"};
 const int	raft_newest_sql_version = lengthof(raft_sql_versions) - 1;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * released_test.c
- *	  The bytes of protocol version 2, as 1.0rc3 has sent them.  Never change them.
+ *	  The bytes of protocol version 2, as 1.0rc4 has sent them.  Never change them.
  *
  * A round trip would not notice a change that the encoder and the decoder share.  Within a message,
  * all numbers differ, so that exchanged fields are noticed, too.

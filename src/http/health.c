@@ -90,11 +90,12 @@ judge_node(RaftGroup *group)
 	bool		has_worker = group->state == RAFT_GROUP_RUNNING;
 	bool		serves;
 	bool		is_available;
+	bool		is_electing;
 
 	node->group = group;
 	memcpy(node->database, group->database_name, NAMEDATALEN - 1);
-	raft_group_get_leadership(group, &node->leadership);
 	raft_group_get_progress(group, &node->status, &node->applier);
+	raft_group_get_leadership(group, &node->leadership);
 	node->is_hung = has_worker && node->leadership.stale;
 	node->is_running = has_worker && !node->is_hung;
 	node->has_data = node->applier.visible > 1;
@@ -106,10 +107,12 @@ judge_node(RaftGroup *group)
 
 	/*
 	 * A follower goes on serving reads during the election after a crash.  A leader that falls
-	 * silent is different: we cannot tell that from being cut off ourselves.
+	 * silent is different: we cannot tell that from being cut off ourselves.  The node worker
+	 * publishes a change of leader before its status, so the two can disagree for a moment.
 	 */
+	is_electing = status->leader == 0 || status->leader != raft_group_leader(group);
 	node->is_readable = serves && (is_available || status->is_disk_full) && node->has_data &&
-		(node->leadership.has_quorum || (status->leader == 0 && is_recent(status->leader_contact, 1)));
+		(node->leadership.has_quorum || (is_electing && is_recent(status->leader_contact, 1)));
 	return node;
 }
 

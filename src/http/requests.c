@@ -11,6 +11,7 @@
 
 #include <microhttpd.h>
 
+#include "common/string.h"
 #include "http/internal.h"
 #include "utils/float.h"
 #include "utils/guc.h"
@@ -43,7 +44,6 @@ static const struct
 	const char *text;
 }			files[] = {
 	{"/ui", "text/html; charset=utf-8", page_html},
-	{"/ui/", "text/html; charset=utf-8", page_html},
 	{"/ui/status.css", "text/css; charset=utf-8", page_css},
 	{"/ui/status.js", "text/javascript; charset=utf-8", page_script}
 };
@@ -284,6 +284,9 @@ raft_http_respond(struct MHD_Connection *connection, const char *method, const c
 {
 	bool		is_options = strcmp(method, MHD_HTTP_METHOD_OPTIONS) == 0;
 
+	/* Like Patroni, we ignore a final slash. */
+	if (strlen(path) > 1 && pg_str_endswith(path, "/"))
+		path = pnstrdup(path, strlen(path) - 1);
 	if (!is_options && strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
 		send_response(connection, MHD_HTTP_METHOD_NOT_ALLOWED, TEXT_TYPE, "Nothing can be changed over HTTP.\n");
 	else if (strcmp(path, "/cluster") == 0)

@@ -172,7 +172,15 @@ raft_node_publish(RaftNode *node)
 	if (status->awaited > raft_group_awaited(group))
 		raft_group_await_remote_apply(group, status->awaited);
 	raft_peers_set_last_entry(node->peers, status->last, status->term);
-	out->leader_contact = status->leader_contact == 0 ? 0 : now - (TimestampTz) (node->now - status->leader_contact);
+
+	/*
+	 * The core forgets the contact when a new term begins.  We keep it until that term has a
+	 * leader.
+	 */
+	if (status->leader_contact != 0)
+		out->leader_contact = now - (TimestampTz) (node->now - status->leader_contact);
+	else if (status->leader != 0)
+		out->leader_contact = 0;
 	out->log_capacity = raft_log_capacity(node->writer);
 	out->log_bytes = raft_log_used(node->writer);
 	out->health = status->health;

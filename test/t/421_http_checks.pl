@@ -50,8 +50,8 @@ $cluster->start;
 $cluster->define(q{CREATE TABLE stock (id int, item text); CREATE ROLE clerk LOGIN; GRANT ALL ON stock TO clerk});
 all_recover('the leader is the primary, and the others are replicas');
 
-is(join(', ', map { statuses($_, qw(/ /read-write /master)) } $leader, $follower),
-	'200 200 200, 503 503 503', 'the other names of /primary mean the same');
+is(join(', ', map { statuses($_, qw(/ /read-write /master/)) } $leader, $follower),
+	'200 200 200, 503 503 503', 'the other names of /primary mean the same, also with a final slash');
 foreach my $method (qw(HEAD OPTIONS))
 {
 	my @responses = map { $http->request($_, '/primary', method => $method) } $leader, $follower;
@@ -171,6 +171,22 @@ foreach my $database (qw(app shop))
 	run($_, 'SELECT raft_start()', $database) foreach $cluster->names;
 }
 all_recover('the checks pass again when the nodes are started');
+
+# --- an election ---
+
+# A node whose flusher is stopped cannot store a vote, so the election lasts.
+my $term     = run($leader, 'SELECT term FROM raft_state()');
+my @flushers = map { $cluster->process_titled($_, 'raft_pg flusher: app') } $follower, $other;
+kill 'STOP', @flushers;
+$cluster->kill9($leader);
+my $voter;
+$cluster->wait_until('a new term',
+	sub { ($voter) = grep { run($_, 'SELECT term FROM raft_state()') > $term } $follower, $other });
+is(run($voter, 'SELECT leader_contact IS NOT NULL FROM pg_stat_raft'),
+	't', 'during an election, a follower still knows when it last heard from a leader, and so how old its data are');
+kill 'CONT', @flushers;
+$cluster->node($leader)->start;
+all_recover('the checks pass again after the election');
 
 # --- a smart shutdown ---
 

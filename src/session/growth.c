@@ -158,8 +158,8 @@ raft_growth_xact_event(XactEvent event)
 		disable_timeout(timer, false);
 
 	/*
-	 * A subscription's worker writes its rows without any statement, so check the disk at its
-	 * commit.
+	 * A subscription's worker writes its rows without any statement.  capture_write() checks the
+	 * disk for new rows, and we check it at the commit for all other changes.
 	 */
 	if (is_committing && IsLogicalWorker() && raft_writeset_exist())
 		raft_disk_require(RAFT_RESERVE_GROWTH);

@@ -6,10 +6,11 @@ use warnings;
 
 use RaftDatabases;
 use RaftDisk;
+use RaftPublisher;
 use Test::More;
 
 # Only with this level are logical messages replicated.
-my $cluster = RaftDatabases->new(settings => { wal_level => 'logical' });
+my $cluster = RaftDatabases->new(spares => ['publisher'], settings => { wal_level => 'logical' });
 my $disk    = RaftDisk->new($cluster);
 my $leader  = $disk->start;
 my $rows    = q{SELECT repeat(md5(i::text), 30) FROM generate_series(1, %d) i};    # 1 kB each
@@ -113,6 +114,18 @@ is( owner(
 		  . '; EXCEPTION WHEN disk_full THEN PERFORM pg_sleep(0.1); END$$'),
 	'ok',
 	'an EXCEPTION block can catch that error');
+
+# --- a subscription ---
+
+my $publisher = RaftPublisher->new($cluster);
+
+$publisher->run('CREATE TABLE import (pad) AS ' . sprintf $rows, 100_000);
+owner('CREATE TABLE import (pad text)');
+leave(90);
+$cluster->on_leader('CREATE SUBSCRIPTION moving ' . $publisher->source . ' WITH (disable_on_error)');
+$cluster->wait_for($cluster->leader, 'SELECT count(*) FROM pg_subscription WHERE NOT subenabled');
+is(overfull(), '', "a subscription's initial copy is stopped while it runs");
+$cluster->on_leader($_) foreach 'DROP SUBSCRIPTION moving', 'DROP TABLE import';
 
 # --- a follower with a smaller disk ---
 

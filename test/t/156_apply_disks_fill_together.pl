@@ -127,6 +127,15 @@ $cluster->wait_for($cluster->leader, 'SELECT count(*) FROM pg_subscription WHERE
 is(overfull(), '', "a subscription's initial copy is stopped while it runs");
 $cluster->on_leader($_) foreach 'DROP SUBSCRIPTION moving', 'DROP TABLE import';
 
+# --- large objects ---
+
+leave(200);
+owner('SELECT lo_create(1)');
+$disk->resize($_, $disk->used($_) + 39) foreach $cluster->names;
+like(owner($_), qr/^53100/, "a large object cannot grow into the reserve by $_")
+  foreach q{SELECT lo_put(1, 0, 'x')}, q{SELECT lowrite(lo_open(1, 131072), 'x')};
+is(owner('SELECT lo_unlink(1)'), 'ok', 'the large object can still be removed');
+
 # --- a follower with a smaller disk ---
 
 $disk->go_on($_) foreach $cluster->names;

@@ -161,4 +161,14 @@ $cluster->eventually(
 owner('DROP TABLE runaway');
 ok($cluster->catch_up, 'that follower catches up when the table is dropped');
 
+$disk->resize($small, $disk->used($small) + 6);
+owner(q{SELECT lo_from_bytea(2, 'x')});
+$cluster->wait_until(
+	'the follower to apply the large object, or to give up',
+	sub {
+		($cluster->state($small)->{state} // '') eq 'stuck'
+		  || $cluster->value($small, 'SELECT count(*) FROM pg_largeobject WHERE loid = 2');
+	});
+is($cluster->state($small)->{state}, 'stuck', 'the applier stops for a large object, too');
+
 done_testing();

@@ -35,6 +35,7 @@
 #include "server/tables/table.h"
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
+#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/acl.h"
@@ -416,6 +417,7 @@ apply_change(StringInfo in)
 			raft_large_object_delete_page(object, (int32) take_number(in));
 			return;
 		case PAGE_WRITTEN:
+			raft_disk_require(RAFT_RESERVE_LAST);
 			page = (int32) take_number(in);
 			size = take_number(in);
 			raft_large_object_delete_page(object, page);

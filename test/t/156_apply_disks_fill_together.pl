@@ -136,6 +136,17 @@ like(owner($_), qr/^53100/, "a large object cannot grow into the reserve by $_")
   foreach q{SELECT lo_put(1, 0, 'x')}, q{SELECT lowrite(lo_open(1, 131072), 'x')};
 is(owner('SELECT lo_unlink(1)'), 'ok', 'the large object can still be removed');
 
+# --- one large message ---
+
+leave(90);
+$leader = $cluster->wait_leader;
+my $position = $cluster->value($leader, 'SELECT pg_current_wal_insert_lsn()');
+
+like(owner(q{SELECT pg_logical_emit_message(true, 'outbox', repeat('x', 100000000))}),
+	qr/^53100/, 'a message that is larger than the free space gets 53100');
+cmp_ok($cluster->value($leader, "SELECT pg_current_wal_insert_lsn() - '$position'"),
+	'<', 100_000_000, 'that message is refused before it is written');
+
 # --- a follower with a smaller disk ---
 
 $disk->go_on($_) foreach $cluster->names;

@@ -47,9 +47,6 @@
 /* True if the session's database did not have its group's data when we last checked. */
 static bool was_missing_data = false;
 
-/* True if the client's application_name is pg_dumpall, and we have not yet checked that no data is missing. */
-static bool is_dumpall = false;
-
 /* In a physical WAL sender, a sentence that says what data was missing at the login; NULL if none was. */
 static const char *missing_at_login = NULL;
 
@@ -220,17 +217,29 @@ raft_incomplete_before_query(void)
 		was_missing_data = raft_database_is_missing_data(MyDatabaseId);
 	if (was_incomplete && XactReadOnly && IsolationUsesXactSnapshot())
 		refuse_backup(describe_missing_data(MyDatabaseId, MyProcPort->database_name));
-	if (is_dumpall)
+}
+
+/*
+ * Refuses the query by which pg_dumpall lists the databases, if data is missing.
+ *
+ * pg_dumpall has no transaction by which we could recognize it, and PGAPPNAME may hide its name.  So we go by the
+ * text of this query, which is the same in all versions.  We check while the query is planned, so that its
+ * execution sees the databases that arrive while we wait.
+ */
+void
+raft_incomplete_before_plan(const char *query_text)
+{
+	if (!IsBinaryUpgrade && namespace_search_path[0] == '\0' && query_text != NULL &&
+		strstr(query_text, "ORDER BY (datname <> 'template1'), datname") != NULL)
 		refuse_backup(find_missing_data_for_backup());
-	is_dumpall = false;
 }
 
 /*
  * Refuses pg_backup_start() and pg_dumpall if data is missing.
  *
- * pg_dumpall has no transaction by which we could recognize it, and PGAPPNAME may hide its name.  So we also look
- * for its query of the roles, which calls shobj_description() under an empty search_path.  pg_dump makes the same
- * call for its database's comment, but within a transaction block.
+ * With an option such as --roles-only, pg_dumpall lists no databases.  So we also look for its queries of the roles
+ * and tablespaces, which call shobj_description() under an empty search_path.  pg_dump makes the same call for its
+ * database's comment, but within a transaction block.
  */
 void
 raft_incomplete_before_call(Oid function)
@@ -258,7 +267,6 @@ raft_incomplete_xact_event(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
 		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
 		return;
-	is_dumpall = strcmp(application_name, "pg_dumpall") == 0;
 	if (!OidIsValid(MyDatabaseId))
 	{
 		if ((missing = find_missing_data_for_backup()) != NULL)

@@ -26,6 +26,9 @@ extern void raft_incomplete_xact_event(XactEvent event);
 /* Called before each query. Raises ERROR 55000 if it is part of a dump from which data would be missing. */
 extern void raft_incomplete_before_query(void);
 
+/* Called before a query is planned.  Raises ERROR 55000 if pg_dumpall would miss data or a whole database. */
+extern void raft_incomplete_before_plan(const char *query_text);
+
 /*
  * Called before a function is executed.  Raises ERROR 55000 for pg_dumpall and pg_backup_start() if this server is
  * missing data.

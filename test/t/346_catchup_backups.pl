@@ -67,6 +67,7 @@ sub refuses_server_backups
 	  foreach ['pg_dumpall'], [qw(pg_dumpall --data-only)],
 	  [qw(pg_dumpall --roles-only -l template1)],
 	  [qw(env PGAPPNAME=nightly pg_dumpall)],
+	  [qw(env PGAPPNAME=nightly pg_dumpall --data-only)],
 	  [ qw(psql -X postgres -c), q{SELECT pg_backup_start('nightly', true)} ];
 	return is_refused("$when, pg_basebackup is refused", base_backup());
 }

@@ -38,6 +38,22 @@
 #define CHECKPOINT_BYTES		(1024 * 1024)
 
 /*
+ * Returns true if at least n recycled WAL segments follow the segment of this position.  They have consecutive
+ * numbers, so we look only for the last one.
+ */
+static bool
+has_recycled_segments(XLogRecPtr position, int n)
+{
+	char		path[MAXPGPATH];
+	struct stat file;
+	XLogSegNo	segment;
+
+	XLByteToSeg(position, segment, wal_segment_size);
+	XLogFilePath(path, GetWALInsertionTimeLine(), segment + n, wal_segment_size);
+	return stat(path, &file) == 0;
+}
+
+/*
  * Returns true if the disk has less room than this reserve.  We count the WAL segments that RemoveOldXlogFiles()
  * has recycled as room.  Otherwise a server whose WAL has once grown into the reserve would never take writes
  * again, since only writing uses these segments up.
@@ -46,12 +62,10 @@ bool
 raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
 {
 	uint64		wanted = (uint64) reserve * wal_segment_size;
-	char		path[MAXPGPATH];
 	struct statvfs disk;
 	struct stat wal;
 	struct stat data;
 	uint64		available;
-	XLogSegNo	segment;
 
 	if (statvfs(XLOGDIR, &disk) != 0 || disk.f_blocks == 0)
 		return false;
@@ -60,12 +74,7 @@ raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
 		return false;
 	if (available < wanted - MAX_RECYCLED)
 		return true;
-
-	/* Recycled segments have consecutive numbers, so look for the last one that we need. */
-	XLByteToSeg(position, segment, wal_segment_size);
-	XLogFilePath(path, GetWALInsertionTimeLine(), segment + reserve - available / wal_segment_size,
-				 wal_segment_size);
-	return stat(path, &wal) != 0;
+	return !has_recycled_segments(position, reserve - available / wal_segment_size);
 }
 
 int
@@ -82,6 +91,9 @@ raft_errdisk_is_low(void)
  * Asks for a checkpoint after we have refused a write, unless there has just been one.  If a replication slot
  * or the archiver has held the WAL back, only a checkpoint makes room when that is over, and refused writes
  * would never cause one.  On a disk that is completely full, it could end in a PANIC.
+ *
+ * That checkpoint may recycle all those segments instead of removing them, and no later one removes a segment that
+ * has not been used.  So if there are more than the reserve needs, we use one up by switching to the next.
  */
 static void
 release_wal(void)
@@ -91,7 +103,11 @@ release_wal(void)
 
 	if (stat(XLOG_CONTROL_FILE, &control) == 0 && time(NULL) - control.st_mtime >= CHECKPOINT_INTERVAL_S &&
 		statvfs(XLOGDIR, &disk) == 0 && (uint64) disk.f_bavail * disk.f_frsize >= CHECKPOINT_BYTES)
+	{
+		if (has_recycled_segments(GetXLogInsertRecPtr(), RAFT_RESERVE_CHECKPOINT))
+			(void) RequestXLogSwitch(false);
 		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
+	}
 }
 
 void

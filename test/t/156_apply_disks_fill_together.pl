@@ -147,6 +147,22 @@ like(owner(q{SELECT pg_logical_emit_message(true, 'outbox', repeat('x', 10000000
 cmp_ok($cluster->value($leader, "SELECT pg_current_wal_insert_lsn() - '$position'"),
 	'<', 100_000_000, 'that message is refused before it is written');
 
+# --- WAL that a checkpoint has recycled instead of removing it ---
+
+$disk->go_on($_) foreach $cluster->names;
+foreach my $name ($cluster->names)
+{
+	$cluster->execute($name, $_)
+	  foreach "ALTER SYSTEM SET max_wal_size = '1GB'", "ALTER SYSTEM SET min_wal_size = '512MB'",
+	  'SELECT pg_reload_conf()', (q{SELECT pg_create_restore_point('filler'), pg_switch_wal()}) x 12,
+	  ('CHECKPOINT') x 30, 'ALTER SYSTEM RESET max_wal_size', 'ALTER SYSTEM RESET min_wal_size',
+	  'SELECT pg_reload_conf()';
+}
+leave(36);
+like(owner('INSERT INTO orders VALUES (1)'), qr/^53100/, 'recycled WAL is no room for tables');
+$cluster->eventually('the group gives recycled WAL up, and takes writes again',
+	sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
+
 # --- a follower with a smaller disk ---
 
 $disk->go_on($_) foreach $cluster->names;

@@ -258,6 +258,9 @@ attempt_next_step(const char *database, bool *has_advanced)
 		raft_create_database(database);
 	raft_shared->empty_database = raft_shared->starter_is_done || raft_database_awaits_adoption(oid) ?
 		InvalidOid : get_database_oid(database, true);
+	pg_write_barrier();
+	raft_shared->knows_empty_database = true;
+	ConditionVariableBroadcast(&raft_shared->reconciled_cv);
 
 	/* A node may still be alone because the others cannot log in. */
 	if (has_node && raft_database_is_alone(oid) && raft_prepare_role(raft_listed_conninfo()))

@@ -18,6 +18,7 @@
 /* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
+#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_database.h"
 #include "libpq/libpq-be.h"
@@ -172,6 +173,22 @@ find_missing_data_for_backup(void)
 	return find_missing_data();
 }
 
+/*
+ * Waits until the starter worker has told us whether this server is empty and must join a group.  Otherwise a
+ * backup that begins just after the server's start would succeed without any data.
+ */
+static void
+await_starter(void)
+{
+	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
+
+	if (!raft_shared->knows_empty_database && raft_node_name[0] != '\0' && raft_members_list[0] != '\0' &&
+		raft_replicates_server() && !RecoveryInProgress() && raft_is_operator(GetSessionUserId()) &&
+		!raft_database_has_label(raft_find_database(RAFT_MAIN_DATABASE)))
+		raft_await_reconciler(raft_shared->knows_empty_database, deadline);
+	pg_read_barrier();
+}
+
 /* --- backups --- */
 
 /* Refuses a backup with ERROR 55000, unless "missing", which says what data is missing, is NULL. */
@@ -267,6 +284,7 @@ raft_incomplete_xact_event(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
 		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
 		return;
+	await_starter();
 	if (!OidIsValid(MyDatabaseId))
 	{
 		if ((missing = find_missing_data_for_backup()) != NULL)

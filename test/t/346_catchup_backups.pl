@@ -96,8 +96,16 @@ is(error($new, 'CREATE TABLE local (); DROP TABLE local', dbname => 'template1')
 # --- a server that waits to join ---
 
 $cluster->empty($new);
-$cluster->configure([$new], member_options => 'user=nobody');
+$cluster->configure([$new], member_options => 'user=nobody', node => '', connect_timeout => '3min');
 $cluster->start_again($new);
+
+# While the launcher is stopped, the server is as in the first moment after its start.
+my $launcher = $cluster->process_titled($new, 'raft_pg launcher');
+kill 'STOP', $launcher;
+$cluster->configure([$new], node => $new);
+is_refused('before the server has noticed that it is empty, pg_dump is refused',
+	qw(sh -c), "(sleep 1; kill -CONT $launcher) & pg_dump postgres");
+$cluster->configure([$new], connect_timeout => '2s');
 $cluster->in_database(postgres => sub { $cluster->waits($new, qr/./) });
 is_refused('before a server has joined, pg_dump is refused', qw(pg_dump postgres));
 refuses_server_backups('before a server has joined');

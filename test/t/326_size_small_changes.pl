@@ -180,4 +180,38 @@ cmp_ok(
 	'<', 1000,
 	'the commit after many rollbacks to a savepoint sends only the sequences that it has used');
 
+# --- many tenants ---
+
+# Returns how many rows of a table a node has read, by any kind of scan, while $code ran.  Workers report
+# their counts late, so we wait until those of a later commit have arrived.
+sub rows_read
+{
+	my ($name, $table, $code) = @_;
+	my $inserted = q{SELECT pg_stat_get_tuples_inserted('t3'::regclass)};
+	my $count    = sub {
+		my $old = $cluster->value($name, $inserted);
+
+		$cluster->wait_until(
+			'the statistics',
+			sub {
+				logged('INSERT INTO t3 DEFAULT VALUES');
+				return $cluster->value($name, $inserted) > $old;
+			});
+		return $cluster->value($name,
+			"SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_all_tables WHERE relid = '$table'::regclass"
+		);
+	};
+	my $first = $count->();
+
+	$code->();
+	return $count->() - $first;
+}
+
+logged(repeat(300, 'CREATE TABLE tenant# (id int); CREATE INDEX ON tenant# (same(id))'));
+cmp_ok(
+	rows_read(
+		$follower, 'pg_depend', sub { logged("INSERT INTO tenant1 VALUES ($_)") foreach 1 .. 20 }),
+	'<', 3000,
+	'an applier does not read the other indexes that call the same function');
+
 done_testing();

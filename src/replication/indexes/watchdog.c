@@ -19,16 +19,16 @@
 
 #include "access/transam.h"
 #include "catalog/pg_amproc.h"
-#include "catalog/pg_depend.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
-#include "catalog/pg_type.h"
+#include "catalog/pg_range.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
-#include "utils/lsyscache.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
 #include "utils/syscache.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -109,20 +109,65 @@ raft_watchdog_subxact_abort(void)
 		QueryCancelPending = InterruptPending = true;
 }
 
+/* The OIDs of the users' support functions, in CacheMemoryContext; see is_support_function(). */
+static List *support_functions = NIL;
+
+/* Increases whenever these may have changed; 0 = the callbacks are not registered yet. */
+static uint64 support_generation = 0;
+
+/* Syscache callback for pg_amproc and pg_range. */
+static void
+invalidate_support_functions(Datum arg, RaftSysCacheId cache, uint32 hash)
+{
+	support_generation++;
+}
+
+/* Appends the user-defined functions in one column of a catalog to a list of OIDs. */
+static List *
+add_functions(List *functions, Oid catalog, AttrNumber column)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, column, BTGreaterEqualStrategyNumber, F_OIDGE, ObjectIdGetDatum(FirstNormalObjectId));
+	foreach_tuple(row, raft_catalog_scan(catalog, InvalidOid, &key, 1, NULL))
+		functions = lappend_oid(functions, DatumGetObjectId(raft_catalog_value(catalog, row, column)));
+	return functions;
+}
+
 /*
  * Returns true if the function belongs to an operator family, or is used by a range type, as its
  * subtype_diff function is.
+ *
+ * The applier asks this in each transaction.  We do not read the function's rows of pg_depend, because the
+ * indexes of thousands of tenants or partitions can call one function.
  */
 static bool
 is_support_function(Oid function)
 {
-	foreach_ptr(FormData_pg_depend, user, raft_catalog_dependents(ProcedureRelationId, function))
+	static uint64 cached_generation = 0;
+
+	if (support_generation == 0)
 	{
-		if (user->classid == AccessMethodProcedureRelationId ||
-			(user->classid == TypeRelationId && type_is_range(user->objid)))
-			return true;
+		CacheRegisterSyscacheCallback(AMPROCNUM, invalidate_support_functions, (Datum) 0);
+		CacheRegisterSyscacheCallback(RANGETYPE, invalidate_support_functions, (Datum) 0);
+		support_generation = 1;
 	}
-	return false;
+	if (cached_generation != support_generation)
+	{
+		uint64		generation = support_generation;
+		List	   *functions = add_functions(NIL, AccessMethodProcedureRelationId, Anum_pg_amproc_amproc);
+		List	   *old = support_functions;
+		MemoryContext context;
+
+		functions = add_functions(functions, RangeRelationId, Anum_pg_range_rngcanonical);
+		functions = add_functions(functions, RangeRelationId, Anum_pg_range_rngsubdiff);
+		context = MemoryContextSwitchTo(CacheMemoryContext);
+		support_functions = list_copy(functions);
+		MemoryContextSwitchTo(context);
+		list_free(old);
+		cached_generation = generation;
+	}
+	return list_member_oid(support_functions, function);
 }
 
 /*

@@ -110,6 +110,7 @@ CREATE TABLE raft.indexes (
     is_unbuilt  boolean NOT NULL,
     error       text
 );
+CREATE INDEX indexes_is_unbuilt ON raft.indexes (is_unbuilt);
 ALTER TABLE raft.indexes ALTER search_path SET STORAGE PLAIN, ALTER settings SET STORAGE PLAIN,
     ALTER error SET STORAGE PLAIN;
 -- Here and below, pg_stats must not show users' data (src/server/tables/grants.c).

@@ -214,4 +214,23 @@ cmp_ok(
 	'<', 3000,
 	'an applier does not read the other indexes that call the same function');
 
+# Returns how many rows of a table a new session of a superuser reads for a statement.
+sub rows_read_by
+{
+	my ($sql, $table) = @_;
+	my $session = $cluster->client($leader);
+	my $count =
+	  "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_all_tables WHERE relid = '$table'::regclass";
+
+	$session->run('BEGIN');
+	my $first = $session->value($count);
+	$session->run($sql);
+	my $n = $session->value($count) - $first;
+	$session->run('COMMIT');
+	return $n;
+}
+
+cmp_ok(rows_read_by('INSERT INTO t3 DEFAULT VALUES', 'raft.indexes'),
+	'<', 100, "a session's first write does not read the settings of all indexes");
+
 done_testing();

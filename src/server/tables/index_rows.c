@@ -18,6 +18,7 @@
 #include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /* Columns of raft.indexes (raft_indexes_table). */
 enum
@@ -174,16 +175,36 @@ invalidate_cache(Datum arg, Oid relation)
 	}
 }
 
+/*
+ * Returns the OID of the table's index on is_unbuilt, or InvalidOid if we must scan the table.  REINDEX
+ * CONCURRENTLY may have left an invalid index, and one with indcheckxmin may be missing the rows that an
+ * older MVCC snapshot sees.
+ */
+static Oid
+index_on_unbuilt(Relation relation)
+{
+	foreach_oid(index, RelationGetIndexList(relation))
+	{
+		Form_pg_index form = RAFT_FORM(pg_index, raft_catalog_cached(INDEXRELID, index, "index"));
+
+		if (form->indisvalid && !form->indcheckxmin && form->indkey.values[0] == INDEX_IS_UNBUILT + 1)
+			return index;
+	}
+	return InvalidOid;
+}
+
+/* Returns the OIDs of the unbuilt indexes.  The table can have any number of rows for other indexes. */
 static List *
 read_unbuilt(Snapshot snapshot)
 {
+	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
 	List	   *indexes = NIL;
+	ScanKeyData key;
 
-	foreach_ptr(const RaftIndexRow, row, raft_index_rows(snapshot))
-	{
-		if (row->is_unbuilt)
-			indexes = lappend_oid(indexes, row->index);
-	}
+	ScanKeyInit(&key, INDEX_IS_UNBUILT + 1, BTEqualStrategyNumber, F_BOOLEQ, BoolGetDatum(true));
+	foreach_tuple(tuple, raft_catalog_scan(relation->rd_id, index_on_unbuilt(relation), &key, 1, snapshot))
+		indexes = lappend_oid(indexes, deform_row(relation, tuple).index);
+	table_close(relation, AccessShareLock);
 	return indexes;
 }
 

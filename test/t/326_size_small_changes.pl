@@ -233,4 +233,10 @@ sub rows_read_by
 cmp_ok(rows_read_by('INSERT INTO t3 DEFAULT VALUES', 'raft.indexes'),
 	'<', 100, "a session's first write does not read the settings of all indexes");
 
+my $revoke = 'REVOKE ALL ON FUNCTION same FROM r1';
+my $few    = rows_read_by($revoke, 'pg_proc');
+logged(repeat(500, 'CREATE FUNCTION f#() RETURNS int RETURN #'));
+cmp_ok(rows_read_by($revoke, 'pg_proc') - $few,
+	'<', 100, "a REVOKE on one function does not read the user's other functions");
+
 done_testing();

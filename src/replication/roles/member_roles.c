@@ -33,6 +33,7 @@
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
@@ -291,18 +292,20 @@ revoked_functions(Oid role)
 {
 	List	   *restricted = NIL;
 	List	   *functions = NIL;
+	ScanKeyData builtin;
 
 	foreach_tuple(tuple, raft_catalog_all(InitPrivsRelationId, NULL))
 	{
 		if (RAFT_FORM(pg_init_privs, tuple)->classoid == ProcedureRelationId)
 			restricted = lappend_oid(restricted, RAFT_FORM(pg_init_privs, tuple)->objoid);
 	}
-	foreach_tuple(tuple, raft_catalog_all(ProcedureRelationId, NULL))
+	ScanKeyInit(&builtin, Anum_pg_proc_oid, BTLessStrategyNumber, F_OIDLT, ObjectIdGetDatum(FirstNormalObjectId));
+	foreach_tuple(tuple, raft_catalog_scan(ProcedureRelationId, ProcedureOidIndexId, &builtin, 1, NULL))
 	{
 		Form_pg_proc row = RAFT_FORM(pg_proc, tuple);
 		ObjectWithArgs *name;
 
-		if (row->pronamespace != PG_CATALOG_NAMESPACE || row->oid >= FirstNormalObjectId ||
+		if (row->pronamespace != PG_CATALOG_NAMESPACE ||
 			heap_attisnull(tuple, Anum_pg_proc_proacl, NULL) ||
 			list_member_oid(restricted, row->oid) ||
 			raft_function_aclcheck(row->oid, role, ACL_EXECUTE) == ACLCHECK_OK)

@@ -87,35 +87,55 @@ add_argument(RaftIndexNeeds *needs, const char *argument)
 }
 
 /*
- * Appends the OIDs of all user-defined functions with this name, in any schema that is not
- * temporary, to the list "functions", and returns the list.
+ * The functions that an index may call, directly or not.  If each tenant has a schema, thousands of functions
+ * can have one name, so we must look at each name and each function only once.
  */
-static List *
-add_namesakes(List *functions, const char *name)
+typedef struct Callees
 {
-	CatCList   *all = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
+	List	   *functions;		/* OIDs, in the order in which we have found them */
+	HTAB	   *known;			/* the same OIDs */
+	HTAB	   *names;			/* the names (NameData) that add_namesakes() has looked up */
+} Callees;
 
+/* Adds a function to *callees, unless it is there already. */
+static void
+add_callee(Callees *callees, Oid function)
+{
+	if (raft_hash_add(callees->known, &function))
+		callees->functions = lappend_oid(callees->functions, function);
+}
+
+/* Adds all user-defined functions with this name, in any schema that is not temporary, to *callees. */
+static void
+add_namesakes(Callees *callees, const char *name)
+{
+	NameData	key;
+	CatCList   *all;
+
+	namestrcpy(&key, name);
+	if (!raft_hash_add(callees->names, &key))
+		return;
+	all = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
 	for (int i = 0; i < all->n_members; i++)
 	{
 		Form_pg_proc function = (Form_pg_proc) GETSTRUCT(&all->members[i]->tuple);
 
 		if (function->oid >= FirstNormalObjectId && !isAnyTempNamespace(function->pronamespace))
-			functions = list_append_unique_oid(functions, function->oid);
+			add_callee(callees, function->oid);
 	}
 	ReleaseSysCacheList(all);
-	return functions;
 }
 
 /*
  * Scans the source text of a function.  Adds the settings that it reads with current_setting() to
- * *needs, appends the functions that it may call to "functions", and returns that list.
+ * *needs, and the functions that it may call to *callees.
  *
  * PostgreSQL cannot tell us which settings a function reads, and sending all settings would put the
  * secrets that sessions keep in them into the log.  The source may be in any language, so we only
  * look for words that are followed by a parenthesis.
  */
-static List *
-scan_source(RaftIndexNeeds *needs, List *functions, const char *source)
+static void
+scan_source(RaftIndexNeeds *needs, Callees *callees, const char *source)
 {
 	for (const char *next = source; *next != '\0';)
 	{
@@ -135,10 +155,9 @@ scan_source(RaftIndexNeeds *needs, List *functions, const char *source)
 		if (*next == '(' && strcmp(name, "current_setting") == 0)
 			add_argument(needs, next + 1);
 		else if (*next == '(' && strlen(name) < NAMEDATALEN)
-			functions = add_namesakes(functions, name);
+			add_namesakes(callees, name);
 		pfree(name);
 	}
-	return functions;
 }
 
 /* Tree walker that appends all function calls (FuncExpr) to the List that "calls" points to. */
@@ -158,21 +177,21 @@ collect_calls(Node *node, void *calls)
  * An SQL-standard body is stored as a tree.  We must not deparse it: pg_get_function_sqlbody()
  * locks the tables that it reads, and the function may be an unrelated one of any role.
  */
-static List *
-scan_function(RaftIndexNeeds *needs, List *functions, Oid function)
+static void
+scan_function(RaftIndexNeeds *needs, Callees *callees, Oid function)
 {
 	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
 	List	   *calls = NIL;
 	Datum		body;
 
 	if (!HeapTupleIsValid(tuple))
-		return functions;
+		return;
 	if ((body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosqlbody)) != 0)
 		(void) collect_calls(stringToNode(TextDatumGetCString(body)), &calls);
 	foreach_node(FuncExpr, call, calls)
 	{
 		if (call->funcid >= FirstNormalObjectId)
-			functions = list_append_unique_oid(functions, call->funcid);
+			add_callee(callees, call->funcid);
 		if (call->funcid == F_CURRENT_SETTING_TEXT || call->funcid == F_CURRENT_SETTING_TEXT_BOOL)
 		{
 			const Const *name = linitial(call->args);
@@ -182,7 +201,27 @@ scan_function(RaftIndexNeeds *needs, List *functions, Oid function)
 		}
 	}
 	body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosrc);
-	return scan_source(needs, functions, TextDatumGetCString(body));
+	scan_source(needs, callees, TextDatumGetCString(body));
+}
+
+/* Adds to *needs the settings that these functions (OIDs) may read, directly or through other functions. */
+static void
+scan_functions(RaftIndexNeeds *needs, const List *functions)
+{
+	Callees		callees = {
+		.known = raft_hash_create("raft_pg functions", 16, sizeof(Oid), sizeof(Oid), CurrentMemoryContext),
+		.names = raft_hash_create("raft_pg names", 16, sizeof(NameData), sizeof(NameData), CurrentMemoryContext)
+	};
+
+	foreach_oid(function, functions)
+		add_callee(&callees, function);
+	for (int i = 0; i < list_length(callees.functions); i++)
+	{
+		CHECK_FOR_INTERRUPTS();
+		scan_function(needs, &callees, list_nth_oid(callees.functions, i));
+	}
+	hash_destroy(callees.names);
+	hash_destroy(callees.known);
 }
 
 /*
@@ -222,8 +261,8 @@ raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
 	bool		formatted = calls || uses_formats(index, Anum_pg_index_indexprs) ||
 		uses_formats(index, Anum_pg_index_indpred);
 
-	for (int i = 0; i < list_length(functions); i++)
-		functions = scan_function(needs, functions, list_nth_oid(functions, i));
+	if (functions != NIL)
+		scan_functions(needs, functions);
 	needs->path |= path;
 	needs->formats |= formatted;
 	needs->calls_functions |= calls;

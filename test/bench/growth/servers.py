@@ -276,11 +276,13 @@ class Group(System):
 
     def settle(self):
         """Waits until the followers have applied everything, and done the maintenance that follows."""
-        query = """SELECT raft_barrier('30 min') > 0 AND NOT EXISTS (TABLE raft.maintenance)
+        query = """SELECT NOT EXISTS (TABLE raft.maintenance)
             AND NOT EXISTS (SELECT FROM raft.indexes WHERE is_unbuilt)"""
         for server in self.servers:
             if server.postmaster:
-                wait_for(f'node {server.name}', lambda: server.ask(query))
+                # In the same statement, the query's MVCC snapshot would be older than the barrier.
+                wait_for(f'node {server.name}', lambda: server.ask("SELECT raft_barrier('30 min')"))
+                wait_for(f'the maintenance of {server.name}', lambda: server.ask(query))
 
     def fail_over(self, how):
         self.leader.stop(how)

@@ -239,15 +239,15 @@ logged(repeat(500, 'CREATE FUNCTION f#() RETURNS int RETURN #'));
 cmp_ok(rows_read_by($revoke, 'pg_proc') - $few,
 	'<', 100, "a REVOKE on one function does not read the user's other functions");
 
-# For all we know, each of these functions calls all others.  Comparing each call with each function takes a minute.
+# For all we know, each of these functions calls all others.  Comparing each call with each function would
+# take far longer than the suite's patience.
 $cluster->define(
 	repeat(
-		5000, q{CREATE SCHEMA s#;
+		12_000, q{CREATE SCHEMA s#;
 		CREATE FUNCTION s#.wrapper(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 			AS 'BEGIN RETURN CASE WHEN $1 < 0 THEN s#.wrapper(-$1) ELSE $1 END; END'}));
 is( error(
-		$leader, q{SET statement_timeout = '10s';
-		CREATE TABLE wrapped (id int); CREATE INDEX ON wrapped (s1.wrapper(id)); INSERT INTO wrapped VALUES (1)}
+		$leader, q{CREATE TABLE wrapped (id int); CREATE INDEX ON wrapped (s1.wrapper(id)); INSERT INTO wrapped VALUES (1)}
 	),
 	'',
 	'an index can call a function whose name thousands of other functions have');

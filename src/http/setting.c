@@ -87,8 +87,11 @@ raft_http_register(void)
 		.bgw_function_name = "raft_http_main"
 	};
 
-	if (raft_http_listen[0] == '\0')
-		return;
+	/*
+	 * We add the slots even if we serve no HTTP.  Each server has its own value of the setting,
+	 * and a base backup does not start with fewer slots than its source had.
+	 */
 	max_worker_processes += HTTP_WORKERS;
-	RegisterBackgroundWorker(&worker);
+	if (raft_http_listen[0] != '\0')
+		RegisterBackgroundWorker(&worker);
 }

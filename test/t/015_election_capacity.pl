@@ -114,15 +114,20 @@ ok(all_work(), 'all groups and clients return after a crash of a full server');
 
 # --- physical standbys ---
 
+# The first restart ends the sessions that fill the server.  A build without libmicrohttpd refuses the setting.
+$node->restart;
+$node->psql(postgres => q{ALTER SYSTEM SET raft_pg.http_listen = '127.0.0.1:1'});
+$node->restart;
 $node->stop;
 $node->backup_fs_cold('copy');
 my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($node, 'copy');
 $standby->set_standby_mode;
-ok($standby->start(fail_ok => 1), 'a standby starts with the settings of its source');
+$standby->append_conf('postgresql.auto.conf', "raft_pg.http_listen = ''");
+ok($standby->start(fail_ok => 1), 'a standby starts with the settings of its source, except for those of HTTP');
 $standby->stop;
 $standby->append_conf('postgresql.auto.conf',
-	"shared_preload_libraries = ''\nmax_connections = 96\nmax_worker_processes = 118");
+	"shared_preload_libraries = ''\nmax_connections = 97\nmax_worker_processes = 121");
 ok($standby->start(fail_ok => 1), 'a standby without raft_pg starts with the sums of the manual');
 
 done_testing();

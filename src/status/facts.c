@@ -291,14 +291,16 @@ ask_for_facts(AllFacts *all, const bool *is_asked, const char *database, const c
 
 /*
  * Returns true if a server's copy of the current database can be asked for facts.  A copy that is still being
- * filled would be missing roles and settings of the group, which we must not report.
+ * filled would be missing roles and settings of the group, which we must not report.  The same goes for a server
+ * that waits to join.  Without a leader, we might even advise the others to take over its settings.
  */
 static bool
 can_be_asked(const RaftCluster *cluster, int server)
 {
 	const RaftClusterNode *node = &cluster->current->nodes[server];
 
-	return node->column[REPORT_STATE] != NULL && node->state != STATE_COPYING;
+	return node->column[REPORT_STATE] != NULL && node->state != STATE_COPYING &&
+		cluster->main->nodes[server].state != STATE_WAITING;
 }
 
 List *

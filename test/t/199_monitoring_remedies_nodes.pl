@@ -121,6 +121,17 @@ my @plants = (
 		never   => $founds,
 		follow  => sub { $cluster->resume('a') },
 		clean   => sub { $cluster->deviate } },
+	{   problem => 'no leader',
+		case    => 'two servers are emptied, and do not have a setting yet',
+		plant   => sub {
+			sql(a => postgres => q{SELECT raft_alter_system('work_mem', '5MB')});
+			$cluster->wait_for(a => q{SELECT current_setting('work_mem') = '5MB'});
+			stop(qw(b c));
+			start_empty($_) foreach qw(b c);
+			$cluster->wait_for(a => q{SELECT count(*) = 2 FROM raft_cluster WHERE reason ~ 'the group exists'});
+		},
+		shows  => { a => 'no leader; postgres b waiting; postgres c waiting' },
+		follow => sub { sql(a => postgres => 'SELECT raft_recover(accept_loss => true)') } },
 	{   problem => 'waiting',
 		plant   => sub {
 			$cluster->configure(['c'], node => '');

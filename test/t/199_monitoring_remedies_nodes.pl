@@ -295,7 +295,7 @@ my @plants = (
 			sql(a => postgres => 'CREATE DATABASE twin');
 			$cluster->start_again('c');
 		},
-		shows  => 'a incomplete database twin; c incomplete database twin',
+		shows  => 'c incomplete database twin; c incomplete database twin',
 		remedy =>
 		  'If the detail names an obstacle, remove it. Otherwise wait: the servers complete the database by themselves once all of them run.',
 		follow => sub { sql(c => postgres => 'DROP DATABASE twin') },

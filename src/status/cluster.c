@@ -21,6 +21,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/group/database_label.h"
+#include "server/group/health.h"
 #include "server/group/node_label.h"
 #include "server/net/peer.h"
 #include "server/tables/applied.h"
@@ -456,6 +457,7 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 {
 	RaftClusterNode *node = &database->nodes[server];
 	const char *heard = take_leaders_view(cluster, database, server);
+	const char *reason = node->column[REPORT_REASON];
 
 	if (!raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 		node->column[REPORT_REASON] = NULL;
@@ -467,6 +469,8 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 		conclude_state(node, STATE_NO_LEADER, "no member that answers leads a majority");
 	else if (node->state == STATE_OK && !raft_report_is_true(node->column[REPORT_HAS_QUORUM]))
 		conclude_state(node, STATE_CUT_OFF, "it does not hear from the leader");
+	else if (node->state == STATE_UNAVAILABLE && reason != NULL && strstr(reason, RAFT_WITHOUT_ROLES) != NULL)
+		node->has_main_state = database != cluster->main && cluster->main->nodes[server].state >= STATE_CUT_OFF;
 }
 
 /* --- the progress of a copy --- */
@@ -564,6 +568,8 @@ raft_cluster_worst(const RaftCluster *cluster, int server)
 		double		lag = node->state == STATE_COPYING ? node->column[REPORT_GROUP_ID] != NULL :
 			raft_report_seconds(node->column[REPORT_REPLAY_LAG]);
 
+		if (node->has_main_state)
+			continue;			/* we show the cause, which is in the main database */
 		if (worst == NULL || node->state > worst->nodes[server].state ||
 			(node->state == worst->nodes[server].state && lag > largest))
 		{

@@ -47,8 +47,8 @@ typedef struct RaftClusterNode
 	RaftClusterState state;
 
 	/*
-	 * True if the server does not have this database or has not answered, so that the state is the
-	 * main node's.
+	 * True if the state only follows from that of the server's main node.  The server does not
+	 * have this database, has not answered, or refuses logins because its main node has no leader.
 	 */
 	bool		has_main_state;
 

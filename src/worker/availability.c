@@ -33,6 +33,8 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/relpath.h"
 #include "miscadmin.h"
+#include "server/group/database_label.h"
+#include "server/group/health.h"
 #include "server/group/priority.h"
 #include "server/group/server_log.h"
 #include "server/group/shared.h"
@@ -81,9 +83,6 @@
  * computation of SetMultiXactIdLimit(), whose result is private to multixact.c.
  */
 #define MULTIXACT_STOP_AGE	((MaxMultiXactId >> 1) - 3000000)
-
-/* The reason that we publish if raft_server_is_missing_roles(). */
-#define WITHOUT_ROLES			"the server is cut off from the Raft group that replicates the roles"
 
 /*
  * Appends a probe (a periodic test of the postmaster or of a directory) to state->probes, and
@@ -407,27 +406,34 @@ count_check(RaftAvailability *state, bool has_trouble, bool is_leader)
 	}
 }
 
-/* Sets node->status.unavailable (NULL = available), and logs when that begins or ends. */
+/*
+ * Sets node->status.unavailable (NULL = available), and logs when that begins or ends.  If the whole server is
+ * replicated, we do not log that the main group has lost its leader.  That group logs the cause itself, and every
+ * other database would repeat it.
+ */
 static void
 publish_reason(RaftNode *node, const char *reason)
 {
-	char	   *published = node->status.unavailable;
+	RaftAvailability *state = &node->availability;
+	bool		begins = reason != NULL && !state->has_warned &&
+		!(raft_replicates_server() && strcmp(reason, RAFT_WITHOUT_ROLES) == 0);
 
-	if (reason != NULL && published[0] == '\0')
+	if (begins)
 		ereport(WARNING,
 				(errmsg("Raft node \"%s\" cannot serve clients: %s", node->name, reason),
 				 errdetail("It leaves the leadership to a member that can, if there is one."),
 				 raft_errtrouble(RAFT_SUBJECT_AVAILABILITY)));
-	if (reason == NULL && published[0] != '\0')
+	if (reason == NULL && state->has_warned)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" can serve clients again", node->name),
 				 raft_errevent(RAFT_SUBJECT_AVAILABILITY)));
-	raft_copy_text(published, sizeof(node->status.unavailable), reason);
+	state->has_warned = begins || (state->has_warned && reason != NULL);
+	raft_copy_text(node->status.unavailable, sizeof(node->status.unavailable), reason);
 }
 
 /*
  * Checks once whether this server could serve clients, and publishes the result.  A reason other than
- * WITHOUT_ROLES stays published for the time of the recovery.
+ * RAFT_WITHOUT_ROLES stays published for the time of the recovery.
  */
 static void
 check_availability(RaftNode *node, RaftAvailability *state)
@@ -440,8 +446,8 @@ check_availability(RaftNode *node, RaftAvailability *state)
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
 	if (trouble != NULL)
 		publish_reason(node, trouble);
-	else if (published[0] == '\0' || strcmp(published, WITHOUT_ROLES) == 0 || state->passed >= state->recovery)
-		publish_reason(node, refuses_logins(state) ? WITHOUT_ROLES : NULL);
+	else if (published[0] == '\0' || strcmp(published, RAFT_WITHOUT_ROLES) == 0 || state->passed >= state->recovery)
+		publish_reason(node, refuses_logins(state) ? RAFT_WITHOUT_ROLES : NULL);
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
 	state->is_calm &= trouble == NULL && state->without_roles == 0;
 }

@@ -91,6 +91,20 @@ logs_once(
 		$cluster->start_again($killed);
 	});
 
+my ($alone, @away) = $cluster->names;
+
+mark();
+$cluster->node($_)->stop foreach @away;
+$cluster->wait_for($alone, q{SELECT state = 'unavailable' FROM pg_stat_raft_cluster WHERE node = 'a' AND database = 'app'});
+sleep 9;    # for what the databases have held back
+is(run($alone, q{SELECT state FROM raft_cluster WHERE node = 'a'}, 'postgres'),
+	'no leader', 'a server without a majority shows that, and not its consequence in each database');
+is(run($alone, q{SELECT count(*) FROM raft_check() WHERE problem = 'unavailable'}, 'postgres'),
+	0, 'raft_check() does not report that consequence either');
+unlike(join("\n", lines()), qr/cannot serve clients/, 'nor does each database log it');
+$cluster->start_again(@away);
+calm_down();
+
 # --- one database ---
 
 # Its trouble begins together with that of the whole server, but does not end with it.

@@ -61,6 +61,10 @@ raft_add_state_finding(List *findings, const RaftCluster *cluster, const RaftClu
 	const RaftClusterNode *node = &database->nodes[server];
 	const char *reason = node->column[REPORT_REASON];
 
+	/* This is the error of raft_require_preload().  Clients may take that server for the leader. */
+	if (node->state == STATE_UNKNOWN && reason != NULL && strstr(reason, "shared_preload_libraries") != NULL)
+		return raft_add_finding(findings, "missing preload", NULL, cluster->servers[server].member.name,
+								"shared_preload_libraries", "It runs without raft_pg.");
 	return raft_add_finding(findings, problem_of(node->state), node->state >= STATE_IN_RECOVERY ? NULL : database->name,
 							cluster->servers[server].member.name, NULL,
 							reason != NULL ? reason : psprintf("Its state is \"%s\".", raft_cluster_states[node->state]));

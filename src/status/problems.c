@@ -50,7 +50,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"missing preload", "error", "tasks/troubleshooting.md#a-server-was-started-without-raft_pg",
-		"Put raft_pg back into that setting before the server restarts."
+		"Put raft_pg back into that setting before the server restarts. If it already runs without raft_pg, restart it then, and follow the page."
 	},
 	{
 		"no leader", "error", "tasks/troubleshooting.md#there-is-no-leader",

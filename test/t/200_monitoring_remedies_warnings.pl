@@ -184,12 +184,24 @@ my @plants = (
 			$cluster->node('b')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 		},
 		shows  => 'b missing preload shared_preload_libraries',
-		remedy => 'Put raft_pg back into that setting before the server restarts.',
+		remedy =>
+		  'Put raft_pg back into that setting before the server restarts. If it already runs without raft_pg, restart it then, and follow the page.',
 		follow => sub {
 			$cluster->node($_[0]{node})
 			  ->append_conf('postgresql.conf', "$_[0]{object} = 'raft_pg'");
 		}
 	},
+	{   problem => 'missing preload',
+		case    => 'the server has been restarted',
+		plant   => sub {
+			$cluster->node('b')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+			$cluster->node('b')->restart;
+		},
+		shows  => { map { $_ => 'b missing preload shared_preload_libraries' } qw(a c) },
+		follow => sub {
+			$cluster->node($_[0]{node})->append_conf('postgresql.conf', "$_[0]{object} = 'raft_pg'");
+			$cluster->node($_[0]{node})->restart;
+		} },
 	{   problem => 'setting',
 		plant   => sub { set_on(b => work_mem => '5MB') },
 		shows   => 'b setting work_mem',

@@ -11,6 +11,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/transam.h"
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
@@ -33,6 +34,8 @@
 #include "utils/guc.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
+
+#define NAME_IS_TAKEN	"its server has another database of this name"
 
 static const char *
 number_text(uint64 number)
@@ -196,7 +199,7 @@ set_state(const char **row, const RaftNodeState *node, Oid database, RaftDatabas
 	else if (label.state == RAFT_DATABASE_CONFLICTING)
 	{
 		row[REPORT_STATE] = raft_cluster_states[STATE_WAITING];
-		row[REPORT_REASON] = "its server has another database of this name";
+		row[REPORT_REASON] = NAME_IS_TAKEN;
 	}
 	else if (raft_database_awaits_adoption(database))
 	{
@@ -357,6 +360,29 @@ add_other_nodes(RaftAnswer *report, const List *databases)
 	}
 }
 
+/*
+ * Adds a row for each user's database without a label, such as one that has left its group by raft_leave().  If the
+ * group has a database of that name, we cannot create our copy, and must not seem to be about to.  Otherwise the
+ * member that has asked us ignores the row.
+ */
+static void
+add_unlabeled_databases(RaftAnswer *report)
+{
+	foreach_tuple(tuple, raft_replicates_server() ? raft_catalog_all(DatabaseRelationId, NULL) : NIL)
+	{
+		Form_pg_database database = RAFT_FORM(pg_database, tuple);
+		const char **row;
+
+		if (database->oid < FirstNormalObjectId || database->oid == MyDatabaseId || belongs_to_server(database) ||
+			raft_database_label(database->oid).state != RAFT_DATABASE_NONE)
+			continue;
+		row = raft_answer_add_row(report, REPORT_COLUMNS);
+		row[REPORT_DATABASE] = NameStr(database->datname);
+		row[REPORT_STATE] = raft_cluster_states[STATE_WAITING];
+		row[REPORT_REASON] = NAME_IS_TAKEN;
+	}
+}
+
 RaftAnswer *
 raft_own_report(bool whole_server)
 {
@@ -366,7 +392,10 @@ raft_own_report(bool whole_server)
 	report->reached = true;
 	add_current_node(report, NULL);
 	if (whole_server)
+	{
+		add_unlabeled_databases(report);
 		add_other_nodes(report, list_delete_first(raft_server_databases()));
+	}
 
 	/* Only the first row has the columns that concern the whole server. */
 	first = raft_answer_row(report, 0);

@@ -300,6 +300,12 @@ my @plants = (
 		  'If the detail names an obstacle, remove it. Otherwise wait: the servers complete the database by themselves once all of them run.',
 		follow => sub { sql(c => postgres => 'DROP DATABASE twin') },
 		clean  => sub { drop_database('twin') } },
+	{   problem => 'incomplete database',
+		case    => 'a copy has left its group',
+		plant   => sub { sql(a => postgres => 'CREATE DATABASE twin'); sql(c => twin => 'SELECT raft_leave()') },
+		shows   => qr/^c incomplete database twin; c incomplete database twin$/,
+		follow  => sub { sql(c => postgres => 'DROP DATABASE twin') },
+		clean   => sub { drop_database('twin') } },
 	{   problem => 'local database',
 		plant   =>
 		  sub { create_local(b => 'own'); sql(b => own => 'CREATE TABLE item AS SELECT 1 AS id') },

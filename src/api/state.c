@@ -84,7 +84,7 @@ raft_sql_members(PG_FUNCTION_ARGS)
 	if (!raft_node_row_read(&node))
 		return (Datum) 0;
 
-	n = raft_members_now(&node, &members);
+	n = raft_last_known_members(&node, &members);
 
 	for (int i = 0; i < n; i++)
 		is_joint |= (members[i].flags & RAFT_MEMBER_OUTGOING) != 0;

@@ -23,6 +23,7 @@
 #include "membership/members.h"
 #include "miscadmin.h"
 #include "server/net/peer.h"
+#include "server/tables/applied.h"
 #include "utils/builtins.h"
 #include "utils/json.h"
 #include "utils/lsyscache.h"
@@ -313,6 +314,26 @@ raft_members_now(const RaftNodeRow *row, RaftGroupMember **members)
 
 	return n > 0 ? n : raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
 												 VARSIZE(row->bootstrap) - VARHDRSZ, members);
+}
+
+/* Node ids only grow, and raft_recover() leaves the highest one as it is. */
+int
+raft_last_known_members(const RaftNodeRow *row, RaftGroupMember **members)
+{
+	static const uint8 no_group[RAFT_GROUP_ID_BYTES];
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	bool		is_recovered = memcmp(row->former_group, no_group, sizeof(no_group)) != 0;
+	RaftConfiguration applied;
+	RaftConfig	first;
+	RaftConfig	last;
+
+	if ((group == NULL || raft_group_get_members(group, members) == 0) && raft_configuration_read(&applied) &&
+		raft_config_decode(applied.data, applied.size, &last, NULL) == RAFT_DECODE_OK &&
+		raft_config_decode((const uint8 *) VARDATA(row->bootstrap), VARSIZE(row->bootstrap) - VARHDRSZ, &first,
+						   NULL) == RAFT_DECODE_OK &&
+		last.highest_id >= first.highest_id + is_recovered)
+		return raft_group_decode_members(applied.data, applied.size, members);
+	return raft_members_now(row, members);
 }
 
 const RaftGroupMember *

@@ -69,6 +69,12 @@ extern uint8 raft_member_goal(uint8 flags);
  */
 extern int	raft_members_now(const RaftNodeRow *row, RaftGroupMember **members);
 
+/*
+ * Like raft_members_now(), but a node that is stopped takes the configuration that it has applied, unless the one
+ * in "row" is newer.
+ */
+extern int	raft_last_known_members(const RaftNodeRow *row, RaftGroupMember **members);
+
 /* Returns a palloc'd copy of the active configuration's member with this id; NULL if it has none. */
 extern const RaftGroupMember *raft_member_by_id(RaftGroup *group, RaftNodeId id);
 

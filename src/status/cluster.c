@@ -17,6 +17,7 @@
 #include "commands/dbcommands.h"
 #include "mb/pg_wchar.h"
 #include "membership/ask_databases.h"
+#include "membership/members.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -24,7 +25,6 @@
 #include "server/group/health.h"
 #include "server/group/node_label.h"
 #include "server/net/peer.h"
-#include "server/tables/applied.h"
 #include "status/cluster.h"
 #include "util/catalog_rows.h"
 #include "utils/fmgrprotos.h"
@@ -98,29 +98,6 @@ raft_listed_servers(void)
 }
 
 /*
- * Like raft_members_now(), but a node that is stopped takes the configuration that it has applied, unless the one
- * in "row" is newer.  Node ids only grow, and raft_recover() leaves the highest one as it is.
- */
-static int
-last_known_members(const RaftNodeRow *row, RaftGroupMember **members)
-{
-	static const uint8 no_group[RAFT_GROUP_ID_BYTES];
-	RaftGroup  *group = raft_group_find(MyDatabaseId);
-	bool		is_recovered = memcmp(row->former_group, no_group, sizeof(no_group)) != 0;
-	RaftConfiguration applied;
-	RaftConfig	first;
-	RaftConfig	last;
-
-	if ((group == NULL || raft_group_get_members(group, members) == 0) && raft_configuration_read(&applied) &&
-		raft_config_decode(applied.data, applied.size, &last, NULL) == RAFT_DECODE_OK &&
-		raft_config_decode((const uint8 *) VARDATA(row->bootstrap), VARSIZE(row->bootstrap) - VARHDRSZ, &first,
-						   NULL) == RAFT_DECODE_OK &&
-		last.highest_id >= first.highest_id + is_recovered)
-		return raft_group_decode_members(applied.data, applied.size, members);
-	return raft_members_now(row, members);
-}
-
-/*
  * Fills in cluster->servers with the members of the main group, or else with those of the current database's
  * group, or else from raft_pg.members.  "main_group" may be NULL.  Returns it if the members are its own.
  *
@@ -138,7 +115,7 @@ find_servers(RaftCluster *cluster, RaftGroup *main_group)
 		main_group = NULL;
 	if (n == 0 && raft_node_row_read(&row))
 	{
-		n = last_known_members(&row, &members);
+		n = raft_last_known_members(&row, &members);
 		self = row.node;
 	}
 	cluster->has_node = n > 0;

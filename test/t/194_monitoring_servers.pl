@@ -199,5 +199,7 @@ run($follower, 'SELECT raft_barrier()', 'postgres');
 run($follower, 'SELECT raft_stop()',    'postgres');
 is(run($follower, "SELECT count(*) FROM raft_cluster WHERE node = '$other'", 'postgres'),
 	0, 'a stopped node shows the members that it has last heard of, not those with which it began');
+is(run($follower, "SELECT count(*) FROM raft.members WHERE node = '$other'", 'postgres'),
+	0, 'raft.members on a stopped node agrees with raft_cluster');
 
 done_testing();

@@ -192,6 +192,15 @@ set_state(const char **row, const RaftNodeState *node, Oid database, RaftDatabas
 	row[REPORT_REASON] = node->reason;
 	if (RecoveryInProgress())
 		row[REPORT_STATE] = raft_cluster_states[STATE_IN_RECOVERY];
+	else if (label.state == RAFT_DATABASE_DROPPING && !node->is_running)
+	{
+		/*
+		 * The leader's report can be a moment older than ours.  Nobody must be told to start this
+		 * node.
+		 */
+		row[REPORT_STATE] = raft_cluster_states[STATE_WAITING];
+		row[REPORT_REASON] = "the database is being dropped";
+	}
 	else if (node->group != NULL && strcmp(node->state, raft_cluster_states[STATE_FAILED]) != 0)
 		set_copying(row, node);
 	else if (node->group != NULL && node->hint[0] != '\0')

@@ -111,6 +111,20 @@ foreach my $option ('WITH (FORCE)', 'without FORCE')
 		'ok', "DROP DATABASE IF EXISTS $option succeeds after a failed CREATE DATABASE");
 }
 
+# --- the state of a copy that is about to be dropped ---
+
+my $held = RaftInjection->new($cluster, $followers[0]);
+
+dev('CREATE DATABASE doomed');
+$cluster->settle;
+$held->set('database_drop_ends', 'wait');
+dev('DROP DATABASE doomed');
+$held->wait_reached('database_drop_ends');
+is( $cluster->value($followers[0], q{SELECT reason FROM raft.report(true) WHERE database = 'doomed'}, dbname => 'postgres'),
+	'the database is being dropped',
+	'a node that was stopped for a drop is not reported as one that should be started');
+$held->clear('database_drop_ends');
+
 # --- a copy leaves its group just before it would be dropped ---
 
 my $late = RaftInjection->new($cluster, $followers[0]);

@@ -79,7 +79,13 @@ check_other_groups(const RaftCluster *cluster)
 										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
 												 answer->name));
 	}
-	return replaced != NIL ? replaced : cluster->main->leader < 0 ? others : NIL;
+	if (replaced != NIL || cluster->main->leader >= 0)
+		return replaced;
+
+	/* These findings replace "no leader", whose remedy could revive a group that was replaced. */
+	foreach_ptr(RaftFinding, other, others)
+		other->detail = psprintf("No member that answers leads a majority, and %s.", other->detail);
+	return others;
 }
 
 /*

@@ -26,7 +26,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"other group", "error", "tasks/operations.md#change-an-address",
-		"Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() on the server at its address. If that finds no error, remove the member with raft_remove_node()."
+		"Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() on the server at its address. If that finds no error, remove the member with raft_remove_node(). If there is no leader for that, and that server does not have this group's data, first start the other members."
 	},
 	{
 		"removed", "error", "tasks/operations.md#join-again",

@@ -142,7 +142,7 @@ my @plants = (
 		shows   => { a => 'c other group', b => 'c other group' },
 		never   => $founds,
 		remedy  =>
-		  'Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() on the server at its address. If that finds no error, remove the member with raft_remove_node().',
+		  'Start no further server. If the member has moved, correct raft_pg.members. Otherwise call raft_check() on the server at its address. If that finds no error, remove the member with raft_remove_node(). If there is no leader for that, and that server does not have this group\'s data, first start the other members.',
 		follow => sub { list_c_at('127.0.0.2') },
 		clean  => sub { stop('x'); move_c_back() } },
 	{   problem => 'other group',
@@ -154,6 +154,17 @@ my @plants = (
 			is(join(' ', grep { $_->{severity} eq 'error' } @{ findings('x') }),
 				'', 'raft_check() finds no error on a stranger');
 			remove_c();
+		},
+		clean => sub { stop('x'); start_empty('c') } },
+	{   problem => 'other group',
+		case    => 'the member is lost, and another one is down',
+		plant   => sub { stop('b'); start_stranger() },
+		shows   => 'c other group',
+		detail  => qr/^No member that answers leads a majority/,
+		never   => $founds,
+		follow  => sub {
+			$cluster->start_again('b');
+			sql($cluster->wait_leader(qw(a b)), postgres => q{SELECT raft_remove_node('c')});
 		},
 		clean => sub { stop('x'); start_empty('c') } },
 	{   problem => 'removed',

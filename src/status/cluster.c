@@ -442,7 +442,14 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 		judge_missing_node(cluster, database, server, heard);
 	else
 		node->state = state_named(node->column[REPORT_STATE]);
-	if (node->state == STATE_OK && database->leader < 0)
+
+	/* A copy cannot begin until the database's group has a leader, which admits the new member. */
+	if (node->state == STATE_COPYING && node->column[REPORT_GROUP_ID] == NULL && database->leader < 0)
+	{
+		node->state = STATE_WAITING;
+		node->column[REPORT_COPIED] = NULL;
+	}
+	else if (node->state == STATE_OK && database->leader < 0)
 		conclude_state(node, STATE_NO_LEADER, "no member that answers leads a majority");
 	else if (node->state == STATE_OK && !raft_report_is_true(node->column[REPORT_HAS_QUORUM]))
 		conclude_state(node, STATE_CUT_OFF, "it does not hear from the leader");

@@ -106,6 +106,18 @@ my @plants = (
 		  'Unless the group was recovered without them, bring back a majority of the voters, with their data; the other findings say who is missing. Only if they are lost for good, follow the page.',
 		follow => sub { $cluster->start_again('b') },
 		clean  => sub { $cluster->start_again('c') } },
+	{   problem => 'no leader',
+		case    => 'a database has lost one of the two servers that had it',
+		plant   => sub {
+			stop('c');
+			sql(a => postgres => 'CREATE DATABASE young');
+			stop('b');
+			$cluster->start_again('c');
+			start_empty('b');
+		},
+		shows  => qr/^young no leader(; \w incomplete database young)+$/,
+		follow => sub { sql(a => young => 'SELECT raft_recover(accept_loss => true)') },
+		clean  => sub { drop_database('young') } },
 	{   problem => 'election',
 		case    => 'it ends',
 		plant   =>

@@ -158,6 +158,7 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 	const RaftClusterNode *node = &database->nodes[server];
 	const char *name = cluster->servers[server].member.name;
 	const char *reason = node->column[REPORT_REASON];
+	RaftClusterState main_state = cluster->main->nodes[server].state;
 	bool		is_missing_snapshot = has_failed_snapshot(reason);
 
 	if (is_missing_snapshot)
@@ -170,10 +171,10 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 
 	/*
 	 * If the main database's node has failed, for example in a copied data directory, one remedy
-	 * fixes all databases, so we report only that one.
+	 * fixes all databases, so we report only that one.  The same goes for a removed server.
 	 */
-	if (database != cluster->current && database != cluster->main && node->state == STATE_FAILED &&
-		cluster->main->nodes[server].state == STATE_FAILED)
+	if (database != cluster->current && database != cluster->main &&
+		(main_state == STATE_REMOVED || (main_state == STATE_FAILED && node->state == STATE_FAILED)))
 		return findings;
 	if (problem_of(node->state) != NULL)
 		findings = raft_add_state_finding(findings, cluster, database, server);

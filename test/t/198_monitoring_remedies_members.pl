@@ -174,6 +174,19 @@ my @plants = (
 		remedy  =>
 		  'Keep clients away from that server. To make it a member again, stop it, move its data directory away, and start an empty server in its place.',
 		follow => sub { start_empty($_[0]{node}) } },
+	{   problem => 'removed',
+		case    => 'the old disk of a replaced server is back',
+		plant   => sub {
+			my $node = $cluster->node('c');
+			my $old  = start_empty('c');
+
+			RaftPlants::wait_no_error();
+			stop('c');
+			rename $node->data_dir, "$old.new" and rename $old, $node->data_dir or die "rename: $!";
+			$node->start;
+		},
+		shows  => 'c removed',
+		follow => sub { start_empty($_[0]{node}) } },
 	{   problem => 'no member',
 		case    => 'it is removed and stopped',
 		plant   => sub { stop('c'); remove_c() },

@@ -61,7 +61,7 @@ sub take_slot
 		WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
 	$queries[-1]->send_query('SELECT pg_sleep(600)');
 	return $cluster->wait_until('the parallel query',
-		sub { value_in('first', $count) == 64 + @queries });
+		sub { value_in('first', $count) == 67 + @queries });
 }
 
 # --- too few background workers ---

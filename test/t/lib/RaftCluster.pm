@@ -395,7 +395,7 @@ sub fix_apply
 		'DROP FUNCTION apply_command; ALTER FUNCTION away RENAME TO apply_command');
 }
 
-# Lets a parallel query borrow the 64 worker slots that a server has for index workers, for an hour.
+# Lets a parallel query borrow the 67 worker slots that a server has for index workers and HTTP, for an hour.
 # Raise max_parallel_workers for that.  A stable function lets each worker sleep before its scan:
 # since PostgreSQL 17 the first workers read ahead, and the last ones would find no page left.
 sub borrow_index_slots
@@ -404,10 +404,10 @@ sub borrow_index_slots
 	my $client = $self->{borrower} = $self->client($name, dbname => 'template1');
 
 	$client->run(
-		'CREATE TABLE wide WITH (parallel_workers = 64) AS SELECT FROM generate_series(1, 30000)',
+		'CREATE TABLE wide WITH (parallel_workers = 67) AS SELECT FROM generate_series(1, 30000)',
 		q{CREATE FUNCTION doze() RETURNS boolean STABLE PARALLEL SAFE LANGUAGE plpgsql
 			AS 'BEGIN PERFORM pg_sleep(3600); RETURN true; END'},
-		'SET max_parallel_workers_per_gather = 64; SET parallel_setup_cost = 0');
+		'SET max_parallel_workers_per_gather = 67; SET parallel_setup_cost = 0');
 	return $client->send_query('SELECT count(*) FROM wide WHERE doze()');
 }
 

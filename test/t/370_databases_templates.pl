@@ -316,7 +316,7 @@ value_in(
 value_in('model', 'CREATE INDEX built ON two (gate(n))');
 
 my $valid =
-  q{SELECT count(*) FROM pg_index WHERE indisvalid AND indexrelid::regclass::text ~ 'built'};
+  q{SELECT count(*) FROM pg_index WHERE indisvalid AND indexrelid::regclass::text IN ('built', 'unbuilt')};
 
 $cluster->wait_until('the first index', sub { everywhere('model', $valid) eq '1 1 1' });
 append_to_file($_, '') foreach gates(1);

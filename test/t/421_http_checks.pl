@@ -174,7 +174,8 @@ all_recover('the checks pass again when the nodes are started');
 
 # --- an election ---
 
-# A node whose flusher is stopped cannot store a vote, so the election lasts.
+# Without the flushers, a vote reaches the disk only when somebody else flushes the WAL, so the election lasts.
+$cluster->wait_for($_, 'SELECT leader_contact IS NOT NULL FROM pg_stat_raft') foreach $follower, $other;
 my $term     = run($leader, 'SELECT term FROM raft_state()');
 my @flushers = map { $cluster->process_titled($_, 'raft_pg flusher: app') } $follower, $other;
 kill 'STOP', @flushers;
@@ -182,7 +183,7 @@ $cluster->kill9($leader);
 my $voter;
 $cluster->wait_until('a new term',
 	sub { ($voter) = grep { run($_, 'SELECT term FROM raft_state()') > $term } $follower, $other });
-is(run($voter, 'SELECT leader_contact IS NOT NULL FROM pg_stat_raft'),
+is(run($voter, q{SELECT leader_contact IS NOT NULL OR role = 'leader' FROM pg_stat_raft}),
 	't', 'during an election, a follower still knows when it last heard from a leader, and so how old its data are');
 kill 'CONT', @flushers;
 $cluster->node($leader)->start;

@@ -156,7 +156,8 @@ check_restorable(void)
 /*
  * Returns true if the server has room for all transactions that are prepared or have reserved room.  Raises
  * ERROR 42710 if the gid is in use.  A session ends its reservation after PostgreSQL has listed its
- * transaction, so we read the reservations first, and PostgreSQL's list second; in the other order we could miss a transaction in both.
+ * transaction, so we read the reservations first, and PostgreSQL's list second; in the other order we could
+ * miss a transaction in both.
  */
 static bool
 has_room(const char *gid)

@@ -18,7 +18,8 @@
  *
  * In a failover, the other groups let the main group elect its leader first, and then campaign on that
  * server.  But the logs decide who can win each election.  So a node that wins on the wrong server
- * is only an interim leader.  It transfers the leadership as soon as it can, and admits no clients until then, because the transfer would end their new sessions.  If the transfer takes too long, it serves them after all.
+ * is only an interim leader.  It transfers the leadership as soon as it can, and admits no clients until then,
+ * because the transfer would end their new sessions.  If the transfer takes too long, it serves them after all.
  *
  *-------------------------------------------------------------------------
  */

@@ -238,7 +238,8 @@ give_up(RaftCore *core)
  * priority, because we are a witness, or because we are no longer a voter.  In the last case we
  * wait until that configuration is committed, and the members removed with us know of their removal.
  *
- * Between healthy nodes there is no hurry, so if the host wants to drain its clients beforehand, we let it choose the time.
+ * Between healthy nodes there is no hurry, so if the host wants to drain its clients beforehand, we let it
+ * choose the time.
  */
 static void
 start_if_due(RaftCore *core)

@@ -121,7 +121,8 @@ least_value(const char *name)
 }
 
 /*
- * Raises an ERROR if we can tell that a value, although it is valid for its setting, would prevent this server from starting.  An empty value stands for a reset.
+ * Raises an ERROR if we can tell that a value, although it is valid for its setting, would prevent this server
+ * from starting.  An empty value stands for a reset.
  */
 static void
 check_start(const char *name, const char *value)

@@ -92,7 +92,8 @@ static RaftGroup *awaited = NULL;
 
 /*
  * Returns true if writers must wait, because the write fence is raised or this is an interim leader.  An
- * interim leader, which is about to transfer the leadership, shows in shared memory that the group has no leader (worker/transfer.c).
+ * interim leader, which is about to transfer the leadership, shows in shared memory that the group has no
+ * leader (worker/transfer.c).
  */
 bool
 raft_fence_holds_writers(RaftGroup *group)

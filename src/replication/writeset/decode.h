@@ -84,7 +84,9 @@ extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, Relation table);
 
 /*
- * Avoids decoding the same list of columns twice.  "columns" is an earlier result of raft_decode_columns().  If the table header has exactly the same bytes, we skip these bytes, make "columns" the decoder's current columns, and return true.  Otherwise returns false, and reads nothing.
+ * Avoids decoding the same list of columns twice.  "columns" is an earlier result of raft_decode_columns().  If
+ * the table header has exactly the same bytes, we skip these bytes, make "columns" the decoder's current
+ * columns, and return true.  Otherwise returns false, and reads nothing.
  */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 

@@ -79,7 +79,8 @@ function_may_write(Oid function, void *context)
 }
 
 /*
- * Tree walker: returns true if an expression may write.  A domain's constraints are not in the tree, so we assume that any cast to a domain does.
+ * Tree walker: returns true if an expression may write.  A domain's constraints are not in the tree, so we
+ * assume that any cast to a domain does.
  */
 static bool
 expression_may_write(Node *node, void *context)

@@ -24,8 +24,12 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "miscadmin.h"
 #include "postmaster/bgwriter.h"
+#include "util/assert.h"
 #include "util/disk_reserve.h"
+#include "utils/timeout.h"
+#include "utils/timestamp.h"
 
 /*
  * Recycled segments make up at most this many bytes of a reserve.  The rest must be free space, because
@@ -36,6 +40,15 @@
 /* The least time between the checkpoints of release_wal(), and the free space that it wants for one. */
 #define CHECKPOINT_INTERVAL_S	5
 #define CHECKPOINT_BYTES		(1024 * 1024)
+
+/* The state of RAFT_CALL_WATCHING_DISK(). */
+static struct
+{
+	TimeoutId	timer;			/* MAX_TIMEOUTS until it is registered */
+	RaftDiskReserve reserve;
+	XLogRecPtr	start;			/* the WAL's insert position when the timer was enabled */
+	volatile sig_atomic_t has_canceled;
+}			watch = {.timer = MAX_TIMEOUTS};
 
 /*
  * Returns true if at least n recycled WAL segments follow the segment of this position.  They have consecutive
@@ -125,6 +138,41 @@ raft_disk_require(RaftDiskReserve reserve)
 	}
 	found = reserve;
 	found_until = raft_deadline_in(RAFT_RESERVE_INTERVAL_MS);
+}
+
+/*
+ * Timeout handler that requests a query cancel once the disk is low, and again at each further call, because an
+ * index's function may catch the error.
+ */
+static void
+cancel_if_low(void)
+{
+	if (watch.has_canceled || raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr)))
+		watch.has_canceled = QueryCancelPending = InterruptPending = true;
+}
+
+void
+raft_disk_watch_begin(RaftDiskReserve reserve)
+{
+	raft_disk_require(reserve);
+	if (watch.timer == MAX_TIMEOUTS)
+		watch.timer = RegisterTimeout(USER_TIMEOUT, cancel_if_low);
+	raft_assert(!get_timeout_active(watch.timer));
+	watch.reserve = reserve;
+	watch.start = GetXLogInsertRecPtr();
+	watch.has_canceled = false;
+	enable_timeout_every(watch.timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), RAFT_RESERVE_INTERVAL_MS),
+						 RAFT_RESERVE_INTERVAL_MS);
+}
+
+void
+raft_disk_watch_end(void)
+{
+	disable_timeout(watch.timer, false);
+	if (!watch.has_canceled)
+		return;
+	QueryCancelPending = false;
+	ereport(ERROR, (raft_errdisk_is_low()));
 }
 
 /*

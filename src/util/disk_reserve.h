@@ -37,6 +37,33 @@ extern void raft_disk_require(RaftDiskReserve reserve);
 /* For use in ereport(): supplies the SQLSTATE and the texts of the error that raft_disk_require() raises. */
 extern int	raft_errdisk_is_low(void);
 
+/*
+ * Executes "call" in one of our workers.  Raises ERROR 53100 if the disk has less room than the reserve, before the
+ * call or during it.  This is for index_build() and the like, which write any amount and offer no hook.  Calls must
+ * not be nested.
+ */
+#define RAFT_CALL_WATCHING_DISK(reserve, call) \
+	do { \
+		raft_disk_watch_begin(reserve); \
+		PG_TRY(); \
+		{ \
+			call; \
+		} \
+		PG_CATCH(); \
+		{ \
+			raft_disk_watch_end(); \
+			PG_RE_THROW(); \
+		} \
+		PG_END_TRY(); \
+		raft_disk_watch_end(); \
+	} while (0)
+
+/* For RAFT_CALL_WATCHING_DISK() only: starts a timer that requests a query cancel if the disk gets low. */
+extern void raft_disk_watch_begin(RaftDiskReserve reserve);
+
+/* For RAFT_CALL_WATCHING_DISK() only: stops that timer, and raises ERROR 53100 if it has requested a cancel. */
+extern void raft_disk_watch_end(void);
+
 /* Asks for a checkpoint if the WAL has entered a new segment since the last call, and the disk is low. */
 extern void raft_disk_recycle_wal(XLogRecPtr position);
 

@@ -122,7 +122,8 @@ my $publisher = RaftPublisher->new($cluster);
 $publisher->run('CREATE TABLE import (pad) AS ' . sprintf $rows, 100_000);
 owner('CREATE TABLE import (pad text)');
 leave(90);
-$cluster->on_leader('CREATE SUBSCRIPTION moving ' . $publisher->source . ' WITH (disable_on_error)');
+$cluster->on_leader(
+	'CREATE SUBSCRIPTION moving ' . $publisher->source . ' WITH (disable_on_error)');
 $cluster->wait_for($cluster->leader, 'SELECT count(*) FROM pg_subscription WHERE NOT subenabled');
 is(overfull(), '', "a subscription's initial copy is stopped while it runs");
 $cluster->on_leader($_) foreach 'DROP SUBSCRIPTION moving', 'DROP TABLE import';
@@ -154,13 +155,15 @@ foreach my $name ($cluster->names)
 {
 	$cluster->execute($name, $_)
 	  foreach "ALTER SYSTEM SET max_wal_size = '1GB'", "ALTER SYSTEM SET min_wal_size = '512MB'",
-	  'SELECT pg_reload_conf()', (q{SELECT pg_create_restore_point('filler'), pg_switch_wal()}) x 12,
+	  'SELECT pg_reload_conf()',
+	  (q{SELECT pg_create_restore_point('filler'), pg_switch_wal()}) x 12,
 	  ('CHECKPOINT') x 30, 'ALTER SYSTEM RESET max_wal_size', 'ALTER SYSTEM RESET min_wal_size',
 	  'SELECT pg_reload_conf()';
 }
 leave(36);
 like(owner('INSERT INTO orders VALUES (1)'), qr/^53100/, 'recycled WAL is no room for tables');
-$cluster->eventually('the group gives recycled WAL up, and takes writes again',
+$cluster->eventually(
+	'the group gives recycled WAL up, and takes writes again',
 	sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
 
 # --- a follower with a smaller disk ---
@@ -169,6 +172,39 @@ $disk->go_on($_) foreach $cluster->names;
 $cluster->settle;
 $leader = $cluster->leader;
 my ($small) = $cluster->others($leader);
+
+# The applier builds the index of a small table itself, and leaves that of a large one to the maintenance worker.
+# These values do not shrink in an index.
+owner(
+	q{CREATE TABLE large (pad) AS
+		SELECT string_agg(md5(i::text), '') FROM generate_series(1, 1500000) i GROUP BY i / 30;
+	CREATE TABLE little AS TABLE large LIMIT 1000;
+	CREATE INDEX rebuilt ON large (pad)});
+$cluster->catch_up;
+$cluster->wait_for($small,
+	q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'rebuilt'::regclass});
+foreach my $case (
+	[ 'the applier',            6,  'CREATE INDEX ON little (pad)' ],
+	[ 'the maintenance worker', 80, 'CREATE INDEX ON large (pad)' ],
+	[ 'a repeated REINDEX',     80, 'REINDEX INDEX rebuilt' ])
+{
+	my ($builder, $megabytes, $statement) = @$case;
+	my $failures =
+	  q{SELECT count(*) FROM raft_check() WHERE detail ~ 'except for the reserve' AND object IS NOT NULL};
+	my $files =
+	  q{SELECT string_agg(pg_relation_filenode(indexrelid)::text, ' ' ORDER BY indexrelid) FROM pg_index WHERE indisvalid};
+	my $before = $cluster->value($small, $files);
+
+	$disk->resize($small, $disk->used($small) + $megabytes);
+	owner($statement);
+	$cluster->wait_until("$builder to build the index, or to give up",
+		sub { $cluster->value($small, $failures) || $cluster->value($small, $files) ne $before });
+	is($cluster->value($small, $files), $before, "$builder builds no index into the reserve");
+	$disk->go_on($small);
+	$cluster->eventually(
+		"the index of $builder is built when there is room",
+		sub { $cluster->value($small, $files) ne $before });
+}
 
 owner('CREATE TABLE runaway (pad text)');
 $cluster->catch_up;

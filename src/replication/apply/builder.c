@@ -43,6 +43,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/disk_reserve.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -115,7 +116,7 @@ fill_index(Relation table, Relation index)
 		raft_assert(!index->rd_index->indisready);
 		RelationTruncate(index, 0);
 	}
-	raft_index_fill(table, RelationGetRelid(index), false);
+	RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, raft_index_fill(table, RelationGetRelid(index), false));
 	raft_index_set_flags(RelationGetRelid(index), RAFT_FLAGS_READY);
 }
 
@@ -126,7 +127,7 @@ fill_index(Relation table, Relation index)
 static void
 complete_index(Relation table, Oid index)
 {
-	validate_index(RelationGetRelid(table), index, GetActiveSnapshot());
+	RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, validate_index(RelationGetRelid(table), index, GetActiveSnapshot()));
 	raft_index_set_flags(index, RAFT_FLAGS_VALID);
 	raft_unbuilt_end(index);
 }

@@ -41,6 +41,7 @@
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
 #include "util/catalog_rows.h"
+#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/threshold.h"
@@ -247,7 +248,7 @@ execute_task(const void *arg, const ErrorData *unused)
 	raft_session_begin();
 	raft_task_delete(task);
 	if (task->kind == RAFT_TASK_REINDEX)
-		raft_index_rebuild(task->object, task->has_failed);
+		RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, raft_index_rebuild(task->object, task->has_failed));
 	else if (task->kind == RAFT_TASK_REFRESH)
 		refresh_version(task->object);
 	else if (task->kind == RAFT_TASK_ANALYZE)

@@ -39,6 +39,7 @@
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catch_errors.h"
+#include "util/disk_reserve.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
@@ -197,7 +198,15 @@ fill_index(void *arg)
 	info->ii_Unique = task->checks_unique;
 	if (!task->checks_exclusion)
 		info->ii_ExclusionOps = NULL;
-	raft_index_build(task->table, task->index, info);
+
+	/*
+	 * The maintenance worker and the snapshot worker watch the disk themselves.  An empty table
+	 * needs no room, and the applier must get past its DDL to a later DROP TABLE.
+	 */
+	if (raft_is_applier() && RelationGetNumberOfBlocks(task->table) > 0)
+		RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_LAST, raft_index_build(task->table, task->index, info));
+	else
+		raft_index_build(task->table, task->index, info);
 }
 
 /*

@@ -97,25 +97,6 @@ follows_from_copy(const RaftCluster *cluster, const RaftFinding *finding)
 	return false;
 }
 
-/*
- * The leader reports a database that is missing a voter.  If a server waits to join that database's group, we make
- * the finding one about that server.  It may need a restart, which the remedies forbid during an error about another.
- */
-static void
-name_waiting_server(const RaftCluster *cluster, RaftFinding *finding)
-{
-	if (strcmp(finding->problem->name, "incomplete database") != 0 || strstr(finding->detail, "do not vote") == NULL)
-		return;
-	foreach_ptr(const RaftClusterDatabase, database, cluster->databases)
-	{
-		for (int i = 0; i < cluster->n_servers && compare_texts(database->name, finding->object) == 0; i++)
-		{
-			if (database->nodes[i].state == STATE_WAITING)
-				finding->node = cluster->servers[i].member.name;
-		}
-	}
-}
-
 /* Returns the finding for a database that has no node. */
 static List *
 check_missing_node(void)
@@ -158,7 +139,6 @@ check_group(void)
 	findings = list_concat(findings, raft_check_members(cluster));
 	foreach_ptr(RaftFinding, finding, raft_check_facts(cluster, databases))
 	{
-		name_waiting_server(cluster, finding);
 		if (!follows_from_copy(cluster, finding))
 			findings = lappend(findings, finding);
 	}

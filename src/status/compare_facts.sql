@@ -87,6 +87,14 @@ findings(database, node, problem, object, detail) AS (
     SELECT '', node, 'incomplete database', name, 'This node cannot join its group: ' || value
         FROM creation WHERE kind = 'waiting'
     UNION ALL
+    -- If a server says itself that it does not have a database, we omit the leader's report of a missing voter.  As
+    -- an error about another server, that would forbid a restart which the remedy may need.  An adoption is always
+    -- shown, since scripts wait for its end.
+    SELECT f.database, coalesce(own.node, f.node), 'incomplete database', name, f.value
+        FROM relevant f LEFT JOIN (SELECT name, min(node) AS node FROM relevant
+                                   WHERE kind IN ('incomplete database', 'waiting') GROUP BY name) own USING (name)
+        WHERE f.kind = 'incomplete group' AND (own.node IS NULL OR f.value ^@ 'It is being adopted')
+    UNION ALL
     -- If no server has room, CREATE DATABASE says so at once.
     SELECT '', node, 'no room', name, 'It could not join the group of a new database.'
         FROM creation WHERE kind = 'free groups' AND value = '0'

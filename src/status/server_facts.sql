@@ -93,8 +93,11 @@ SELECT 'incomplete database', name, problem FROM raft.databases, LATERAL (SELECT
                      WHERE datname = name AND provider = 'raft_pg' AND label ^@ 'adopt ')
             THEN 'It is not adopted yet, so only this node has its data.'
         WHEN NOT raft_is_leader() THEN NULL
-        WHEN state <> 'ready' THEN format('Its state is "%s".', state)
-        ELSE raft.database_problem(name::name) END) p(problem) WHERE problem IS NOT NULL
+        WHEN state <> 'ready' THEN format('Its state is "%s".', state) END) p(problem) WHERE problem IS NOT NULL
+UNION ALL
+SELECT 'incomplete group', name, problem FROM raft.databases, LATERAL (SELECT CASE
+        WHEN state = 'ready' AND raft_is_leader() AND raft.database_id(name::name) = id
+            THEN raft.database_problem(name::name) END) p(problem) WHERE problem IS NOT NULL
 UNION ALL
 SELECT 'incomplete database', datname, 'The main group does not list it yet.'
     FROM pg_database, raft.database_id(datname) own

@@ -8,7 +8,7 @@ localize()
 {
     sed "s|127.0.0.1:6432|$network.7:$port|; s|127.0.0.1:5000|$network.9:$port|; s|//10.0.0.1/|//$network.1:$port/|
         s|host=127.0.0.1 port=5000|host=$network.9 port=$port|; s|^listen_addr.*|listen_addr = $network.7|
-        s|^listen_port.*|listen_port = $port\nunix_socket_dir =|; s|/etc/pgbouncer|$dir|"
+        s|^listen_port.*|listen_port = $port\nunix_socket_dir =|; s|/etc/pgbouncer|$dir|; /^pidfile\|^logfile/d"
 }
 
 pooled()

@@ -180,12 +180,14 @@ find_missing_data_for_backup(void)
 static void
 await_starter(void)
 {
-	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
-
-	if (!raft_shared->knows_empty_database && raft_node_name[0] != '\0' && raft_members_list[0] != '\0' &&
-		raft_replicates_server() && !RecoveryInProgress() && raft_is_operator(GetSessionUserId()) &&
+	if (!raft_shared->knows_empty_database && raft_starter_is_configured() && raft_replicates_server() &&
+		!RecoveryInProgress() && raft_is_operator(GetSessionUserId()) &&
 		!raft_database_has_label(raft_find_database(RAFT_MAIN_DATABASE)))
+	{
+		RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
+
 		raft_await_reconciler(raft_shared->knows_empty_database, deadline);
+	}
 	pg_read_barrier();
 }
 

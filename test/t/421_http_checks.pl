@@ -50,8 +50,8 @@ $cluster->start;
 $cluster->define(q{CREATE TABLE stock (id int, item text); CREATE ROLE clerk LOGIN; GRANT ALL ON stock TO clerk});
 all_recover('the leader is the primary, and the others are replicas');
 
-is(join(', ', map { statuses($_, qw(/ /read-write /master/)) } $leader, $follower),
-	'200 200 200, 503 503 503', 'the other names of /primary mean the same, also with a final slash');
+is(join(', ', map { statuses($_, qw(/ /read-write /master /master/)) } $leader, $follower),
+	'200 200 200 200, 503 503 503 503', 'the other names of /primary mean the same, also with a final slash');
 foreach my $method (qw(HEAD OPTIONS))
 {
 	my @responses = map { $http->request($_, '/primary', method => $method) } $leader, $follower;

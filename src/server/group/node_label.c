@@ -406,8 +406,8 @@ autostart_group(Oid database)
 	if (label != NULL && label_has_word(label, LABEL_AUTOSTART) && !raft_group_has_slot(database) &&
 		!raft_group_take(database))
 		ereport(LOG,
-				(errmsg("could not start the Raft group of database %u: \"raft_pg.max_groups\" (%d) groups are running",
-						database, raft_max_groups)));
+				(errmsg("could not start the Raft group of database \"%s\": \"raft_pg.max_groups\" (%d) groups are running",
+						get_database_name(database), raft_max_groups)));
 }
 
 /*

@@ -26,6 +26,12 @@
 /* The least time between the starts of two starters, since a starter may keep failing. */
 #define RETRY_MS	500
 
+bool
+raft_starter_is_configured(void)
+{
+	return raft_node_name[0] != '\0' && raft_members_list[0] != '\0' && raft_databases[0] != '\0';
+}
+
 /*
  * Launches a starter worker for a database.  If the database does not exist, the starter connects to template1 to
  * create it, because createdb() reads catalogs that a process without a database cannot open.
@@ -79,7 +85,7 @@ raft_starter_manage(void)
 	{
 		raft_shared->must_run_starters = false;
 		loaded = PgReloadTime;
-		next = raft_node_name[0] && raft_members_list[0] && raft_databases[0] ? 0 : -1;
+		next = raft_starter_is_configured() ? 0 : -1;
 		if (next < 0 && (raft_node_name[0] || raft_members_list[0]))
 			ereport(WARNING,
 					(errcode(ERRCODE_CONFIG_FILE_ERROR),

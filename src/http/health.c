@@ -27,6 +27,9 @@
 /* For this many election timeouts, a new leader is no primary unless it can write in all databases. */
 #define TAKEOVER_TIMEOUTS	3
 
+/* For this many election timeouts, a replica may be missing a database that the others have just created. */
+#define MISSING_TIMEOUTS	3
+
 /* From a lag of this many seconds on, the lag in bytes includes the chunks in the log. */
 #define CHUNK_LAG_S			0.5
 
@@ -41,6 +44,9 @@ static RaftTime probed_at = 0;
 
 /* True once this server has had all databases.  One that is created later does not make it incomplete again. */
 static bool was_complete = false;
+
+/* When we have last found is_missing_database() to be false. */
+static RaftTime had_databases_at = 0;
 
 /* --- one database --- */
 
@@ -213,6 +219,21 @@ awaits_first_contact(const RaftNodeHealth *node)
 }
 
 /*
+ * Returns true if the group has a database that this server does not have, is still copying, or has no node for.
+ * That happens if the server was away during CREATE DATABASE, or if a local database has the name.  A node without
+ * data proves nothing while a database is being created, since all followers may then be copying a large template.
+ */
+static bool
+is_missing_database(void)
+{
+	const RaftDatabaseDifferences *differences = &raft_shared->differences;
+
+	return raft_replicates_server() &&
+		(differences->is_missing_database || differences->is_missing_node ||
+		 (!raft_shared->has_no_empty_node && !differences->is_creating_database));
+}
+
+/*
  * Sets server->is_readable and the lag.  Another server can take the reads, so all databases count, except one
  * that is being created.  After a restart, a node that has not heard from its leader may be far behind.
  */
@@ -222,6 +243,8 @@ judge_reads(RaftServerHealth *server)
 	static bool has_served = false;
 
 	server->is_readable = server->is_running && server->main->is_readable && !raft_shared->has_stopped_node;
+	if (is_missing_database() && raft_now() > had_databases_at + MISSING_TIMEOUTS * raft_election_timeout())
+		server->is_readable = false;
 	foreach_ptr(const RaftNodeHealth, node, server->nodes)
 	{
 		if (node->has_data ? has_served && awaits_first_contact(node) : node->group->state != RAFT_GROUP_FAILED)
@@ -270,7 +293,7 @@ raft_http_health(void)
 
 /*
  * We test the postmaster four times in an election timeout, and give it the other three quarters to answer.
- * We also notice here when the server has become complete, even if nobody asks at that time.
+ * We also notice here when the server has become complete or begins to miss a database, even if nobody asks then.
  */
 RaftTime
 raft_http_watch_server(void)
@@ -291,6 +314,8 @@ raft_http_watch_server(void)
 		if ((error = raft_probe_start(&postmaster)) != 0)
 			postmaster.error = error;
 	}
+	if (!is_missing_database())
+		had_databases_at = raft_now();
 	if (!was_complete)
 	{
 		context = raft_context_enter("raft_pg HTTP health");

@@ -172,6 +172,27 @@ foreach my $database (qw(app shop))
 }
 all_recover('the checks pass again when the nodes are started');
 
+# --- a running server is missing a database ---
+
+$cluster->proxy->cut([$follower], [ $leader, $other ]);
+$cluster->outcome($leader, 'CREATE DATABASE late', dbname => 'postgres');
+run($leader, 'CREATE TABLE stock ()', 'late');
+@lockers = map { $cluster->client($_, dbname => 'late') } $leader, $other;
+$cluster->in_database(late => sub { $cluster->wait_for($other, q{SELECT to_regclass('stock') IS NOT NULL}) });
+$_->run('BEGIN READ WRITE', 'LOCK stock') foreach @lockers;
+$cluster->proxy->heal_all;
+$cluster->wait_until('a node for the new database, and a leader for the others',
+	sub { $http->samples($follower, 'running.*late') && $http->samples($follower, 'has_quorum.*"(app|shop|postgres)"') !~ /\} 0/ });
+$http->passes_become($follower, 'health liveness', 'a server that was away is no replica while it copies a new database');
+$_->close foreach @lockers;
+all_recover('it is a replica again when it has that database');
+
+$cluster->outcome($follower, 'CREATE DATABASE twin', dbname => 'postgres', options => '-c raft_pg.local_databases=on');
+$cluster->outcome($leader, 'CREATE DATABASE twin', dbname => 'postgres');
+$http->passes_become($follower, 'health liveness', 'a server on which a local database has the name of a new one is no replica');
+run($follower, 'DROP DATABASE twin', 'postgres');
+all_recover('it is a replica again when the local database is dropped');
+
 # --- an election ---
 
 # Without the flushers, a vote reaches the disk only when somebody else flushes the WAL, so the election lasts.

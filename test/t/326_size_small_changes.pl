@@ -83,7 +83,8 @@ logged('REVOKE SELECT ON report FROM known_here');
 like(everywhere($rights), qr/^\w{32}$/,
 	'a role that only the leader has renamed can lose a privilege');
 
-# These roles have consecutive OIDs, so PostgreSQL itself would accept all of them.
+# These roles have consecutive OIDs, so PostgreSQL itself would accept all of them with pglz.  With LZ4, the
+# default of version 19, it would not.
 $cluster->define(repeat(2000, 'CREATE ROLE m#'));
 foreach my $object ('report', 'LARGE OBJECT 7')
 {
@@ -92,7 +93,7 @@ foreach my $object ('report', 'LARGE OBJECT 7')
 
 	is(error($leader, $some), '', "$object can have 1600 grantees");
 	like(
-		error($leader, $all),
+		error($leader, "SET LOCAL default_toast_compression = pglz; $all"),
 		qr/^54000 cannot replicate an access control list/,
 		"$object cannot have more grantees than would fit with other OIDs");
 }

@@ -11,6 +11,7 @@
 #include "logical/slots/internal.h"
 
 #include "access/xact.h"
+#include "access/xlog_internal.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
@@ -98,7 +99,7 @@ find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
 
 	(void) raft_failover_slot_change(failover_slot, RAFT_FAILOVER_SLOT_ADVANCE, InvalidXLogRecPtr);
 	XLogFlush(end = raft_wal_end());
-	XLogBeginRead(wal, MyReplicationSlot->data.restart_lsn);
+	raft_begin_wal_read(wal, MyReplicationSlot->data.restart_lsn);
 	while (raft_marker_read(wal, &marker) != RAFT_WAL_ENTRY_COMMIT ||
 		   wal->ReadRecPtr < MyReplicationSlot->data.confirmed_flush)
 		raft_assert(wal->EndRecPtr < end);

@@ -15,6 +15,7 @@
 #include "logical/slots/internal.h"
 
 #include "access/xact.h"
+#include "access/xlog_internal.h"
 #include "access/xlogutils.h"
 #include "replication/decode.h"
 #include "replication/snapbuild.h"
@@ -160,7 +161,7 @@ raft_reader_run(RaftSlotReader *reader, void (*body) (RaftSlotReader *reader))
 	reader->context = reader->write != NULL ? raft_plugin_start(reader) :
 		CreateDecodingContext(InvalidXLogRecPtr, NIL, true, &raft_local_wal, NULL, NULL, NULL);
 	reader->divergences = NULL;
-	XLogBeginRead(reader->context->reader, MyReplicationSlot->data.restart_lsn);
+	raft_begin_wal_read(reader->context->reader, MyReplicationSlot->data.restart_lsn);
 	InvalidateSystemCaches();
 	PG_TRY();
 	{

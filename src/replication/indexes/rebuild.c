@@ -99,7 +99,7 @@ typedef struct Rebuild
 static void
 read_wal(Rebuild *rebuild, XLogReaderState *reader, XLogRecPtr end)
 {
-	XLogBeginRead(reader, rebuild->lsn);
+	raft_begin_wal_read(reader, rebuild->lsn);
 	while (reader->EndRecPtr < end)
 	{
 		char	   *error;

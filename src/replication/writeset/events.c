@@ -22,6 +22,7 @@
 
 #include "access/heapam_xlog.h"
 #include "access/table.h"
+#include "access/xlog_internal.h"
 #include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_constraint.h"
@@ -208,7 +209,7 @@ find_truncate(Oid table, XLogRecPtr since)
 		for (XLogRecPtr lsn = ProcLastRecPtr; truncate == NULL && lsn >= since; lsn = XLogRecGetPrev(wal))
 		{
 			CHECK_FOR_INTERRUPTS();
-			XLogBeginRead(wal, lsn);
+			raft_begin_wal_read(wal, lsn);
 			if (XLogReadRecord(wal, &error) == NULL)
 				elog(ERROR, "could not find the WAL record of a TRUNCATE: %s", error != NULL ? error : "no record");
 			truncate = as_truncate_of(wal, table);

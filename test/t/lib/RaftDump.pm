@@ -39,6 +39,9 @@ sub dumped
 	# the order of rows does not matter
 	$out =~ s{^COPY .*?;(?=\n)\K(.*?)\n\\\.$}{join "\n", '', sort(split /\n/, $1, -1), '\\.'}gmse;
 
+	# nor does that of a policy's roles, which pg_dump lists as it finds them in pg_authid
+	$out =~ s{^CREATE POLICY .*? ON .*? TO \K(.*?)(?= USING \(| WITH CHECK \(|;$)}{join ', ', sort split /, /, $1}gme;
+
 	# the pg_dump of another version takes a position in the server's WAL for an option
 	$out =~ s/^ALTER [^;]* SET \(pg_attver=\d+\);$//gm;
 	$out =~ s/pg_attver=\d+, |, pg_attver=\d+//g;

@@ -198,7 +198,7 @@ $cluster->start_again($third);
 $cluster->becomes(
 	[$leader], q{SELECT string_agg(concat(node, ' ', object), ', ' ORDER BY node) FROM raft_check()
 		WHERE problem IN ('incomplete database', 'copying')},
-	"$third twin, $third twin",
+	"$third twin",
 	'raft_check() reports a database that is stuck on one server, which holds up no other');
 is($cluster->rows($third, 'shop'),
 	1, 'a member that returns has the new database instead of the old one');

@@ -286,6 +286,13 @@ raft_incomplete_xact_event(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
 		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
 		return;
+
+	/*
+	 * Only a physical WAL sender has no database, apart from a relay (raft_become_relay()).  The
+	 * client of a relay reads the leader's data, not ours.
+	 */
+	if (!OidIsValid(MyDatabaseId) && (!am_walsender || am_db_walsender))
+		return;
 	await_starter();
 	if (!OidIsValid(MyDatabaseId))
 	{

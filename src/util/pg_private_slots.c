@@ -14,6 +14,7 @@
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
 #include "storage/proc.h"
+#include "util/assert.h"
 #include "utils/timestamp.h"
 
 /*
@@ -91,6 +92,7 @@ raft_intercept_messages(bool (*callback) (char type))
 {
 	static PQcommMethods methods;
 
+	raft_assert(interceptor == NULL);	/* or put_unless_intercepted() would call itself */
 	interceptor = callback;
 	socket_methods = PqCommMethods;
 	methods = *socket_methods;

@@ -16,10 +16,13 @@ use Test::More;
 my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 my $cluster   = RaftDatabases->new(
 	settings => {
-		wal_level       => 'replica',
+		wal_level       => 'logical',
 		max_wal_senders => 5,
 		archive_mode    => 'on',
-		archive_command => 'true' });
+		archive_command => 'true',
+
+		'raft_pg.relay_roles'       => 'consumer',
+		'raft_pg.replication_roles' => 'consumer' });
 my $leader  = $cluster->start;
 my ($new)   = $cluster->others($leader);
 my @sources = $cluster->others($new);
@@ -29,8 +32,8 @@ my $warning = qr/WARNING:  this server does not have all data of its Raft group/
 my $backups = 0;
 
 $cluster->define(
-	'CREATE ROLE builder LOGIN CREATEDB; CREATE TABLE orders AS SELECT generate_series(1, 300) AS id'
-);
+	q{CREATE ROLE builder LOGIN CREATEDB; CREATE ROLE consumer LOGIN REPLICATION;
+	CREATE TABLE orders AS SELECT generate_series(1, 300) AS id});
 
 # Runs a client program against the new server, and returns "succeeded" or "failed", and all its output.
 sub program
@@ -128,6 +131,9 @@ like(
 	program(qw(psql -X -c SELECT), $_),
 	qr/^succeeded: $warning.*"app"/s,
 	"an operator who logs in to $_ is warned") foreach qw(app postgres);
+is( program(qw(psql -XAt -c), 'SHOW port', "dbname=postgres user=consumer replication=$_"),
+	'succeeded: ' . $cluster->node($cluster->wait_leader(@sources))->port . "\n",
+	"a session with replication=$_ is relayed meanwhile, without a warning") foreach qw(off database);
 
 # --- pgBackRest and Barman ---
 

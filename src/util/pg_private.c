@@ -182,8 +182,12 @@ raft_at_ready_for_query(void (*callback) (void))
 /* True between raft_skip_connection_limits() and raft_skip_connection_limits_end(). */
 static bool skips_connection_limits = false;
 
-/* The database whose row raft_skip_connection_limits() has changed in the syscache, or InvalidOid. */
-static Oid	opened_database = InvalidOid;
+/*
+ * Whether raft_skip_connection_limits() has changed a database's row in the syscache, and the hash value of that row.
+ * We compute it early, because GetSysCacheHashValue() must not be called in the abort of a failed login.
+ */
+static bool has_opened_database = false;
+static uint32 opened_database_hash;
 
 /*
  * Exempts this session from the connection limits, by posing as a WAL sender during the login.
@@ -207,7 +211,8 @@ raft_skip_connection_limits(Oid closed_database)
 	{
 		((Form_pg_database) GETSTRUCT(row))->datallowconn = true;
 		ReleaseSysCache(row);
-		opened_database = closed_database;
+		opened_database_hash = GetSysCacheHashValue1(DATABASEOID, ObjectIdGetDatum(closed_database));
+		has_opened_database = true;
 	}
 	skips_connection_limits = true;
 	MyBackendType = B_WAL_SENDER;
@@ -232,8 +237,8 @@ raft_skip_connection_limits_end(void)
 	skips_connection_limits = false;
 	MyBackendType = B_BACKEND;
 	MyBEEntry->st_backendType = B_BACKEND;
-	if (OidIsValid(opened_database))
-		SysCacheInvalidate(DATABASEOID, GetSysCacheHashValue1(DATABASEOID, ObjectIdGetDatum(opened_database)));
+	if (has_opened_database)
+		SysCacheInvalidate(DATABASEOID, opened_database_hash);
 }
 
 /* True after raft_hide_database(). */

@@ -53,6 +53,8 @@ like(builder('SELECT', @inside),
 	qr/^55000/, "an ordinary role cannot enter a closed database by a member's application_name");
 like($cluster->outcome($leader, 'SELECT', dbname => 'model'),
 	qr/^55000/, 'a closed database keeps a superuser out');
+like($cluster->outcome($leader, 'SELECT', @inside, options => '-c no_such_setting=1'),
+	qr/^42704/, "a member's login to a closed database can fail");
 
 my $before = $cluster->value($leader, $term);
 my ($one, $two) = $cluster->others($leader);

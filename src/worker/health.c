@@ -14,6 +14,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
 #include "server/group/health.h"
+#include "server/group/priority.h"
 #include "server/group/server_log.h"
 #include "server/group/workers.h"
 #include "worker/node.h"
@@ -348,7 +349,15 @@ raft_node_watch_successors(RaftNode *node)
 	 */
 	status->no_successor = node->alone_since != 0 &&
 		node->now >= node->alone_since + raft_election_timeout();
-	if (status->no_successor && raft_log_throttle_due(&node->alone, ""))
+
+	/*
+	 * The groups that follow the main group wait twice as long before they log it.  If a server is
+	 * away for just about an election timeout, they must not all warn while the main group does
+	 * not.
+	 */
+	if (status->no_successor &&
+		(raft_main_group(node->group) == node->group || node->now >= node->alone_since + 2 * raft_election_timeout()) &&
+		raft_log_throttle_due(&node->alone, ""))
 		ereport(WARNING,
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
 				 errdetail_internal("%s", raft_describe_successors(node->group, status,

@@ -103,7 +103,8 @@ $cluster->configure([$new], member_options => 'user=nobody', node => '', connect
 $cluster->start_again($new);
 
 # While the launcher is stopped, the server is as in the first moment after its start.
-my $launcher = $cluster->process_titled($new, 'raft_pg launcher');
+my $launcher =
+  $cluster->wait_until('the launcher', sub { $cluster->process_titled($new, 'raft_pg launcher') });
 kill 'STOP', $launcher;
 $cluster->configure([$new], node => $new);
 is_refused('before the server has noticed that it is empty, pg_dump is refused',

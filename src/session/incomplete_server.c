@@ -283,8 +283,9 @@ raft_incomplete_xact_event(XactEvent event)
 {
 	const char *missing = NULL;
 
+	/* A background worker has no client, even if it makes up a Port, as those of pglogical do. */
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
-		IsBinaryUpgrade || raft_login_is_member(MyProcPort))
+		MyBackendType == B_BG_WORKER || IsBinaryUpgrade || raft_login_is_member(MyProcPort))
 		return;
 
 	/*

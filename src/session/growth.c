@@ -5,15 +5,13 @@
  *
  * We keep some disk space free so that the server can always write WAL; util/disk_reserve.c says why.  One
  * statement can fill any disk, and PostgreSQL has no hook for the extension of a file.  So while a statement that
- * writes is running, a timer looks at the disk, and cancels the statement as statement_timeout would.  We then
- * give that error the SQLSTATE of a full disk.
+ * writes is running, the timer of raft_disk_watch_begin() looks at the disk, and cancels the statement as
+ * statement_timeout would.  We then give that error the SQLSTATE of a full disk.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
-#include "access/xlog.h"
-#include "miscadmin.h"
 #include "replication/logicalworker.h"
 #include "replication/writeset/writeset.h"
 #include "server/group/shared.h"
@@ -22,16 +20,6 @@
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
 #include "util/execution.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
-
-/* Our timer; MAX_TIMEOUTS until it is registered.  After an error, PostgresMain() disables it. */
-static TimeoutId timer = MAX_TIMEOUTS;
-
-/* While the timer is active: the reserve that it enforces, and whether it has canceled the statement. */
-static volatile RaftDiskReserve watched_reserve;
-static volatile XLogRecPtr start_position;	/* the WAL's insert position when the timer was enabled */
-static volatile sig_atomic_t has_canceled;
 
 /*
  * True during a commit, which we must not cancel.  The timer can still be active then, since a procedure or CREATE
@@ -39,24 +27,21 @@ static volatile sig_atomic_t has_canceled;
  */
 static volatile sig_atomic_t is_committing = false;
 
-/* Returns true if the timer is watching the current statement. */
+/*
+ * Returns true if the timer is watching the current statement.  In our workers it may watch the build of an index,
+ * which must not end with a statement of the index's functions.
+ */
 static bool
 is_watching(void)
 {
-	return timer != MAX_TIMEOUTS && get_timeout_active(timer);
+	return !raft_is_worker() && raft_disk_watch_is_active();
 }
 
-/*
- * Timeout handler that cancels the statement if the disk has less free space than the reserve.  A signal handler
- * must not call GetXLogInsertRecPtr(), which takes a spinlock, so we use the position of our own last WAL record
- * instead.
- */
-static void
-check_disk(void)
+/* Returns true if a statement is running that may be canceled.  This is called in a signal handler. */
+static bool
+may_cancel(void)
 {
-	if (!is_committing && IsTransactionState() && raft_statement_depth() > 0 &&
-		raft_disk_is_low(watched_reserve, Max(start_position, ProcLastRecPtr)))
-		has_canceled = QueryCancelPending = InterruptPending = true;
+	return !is_committing && IsTransactionState() && raft_statement_depth() > 0;
 }
 
 /*
@@ -103,48 +88,25 @@ raft_growth_begin(RaftDiskReserve reserve)
 {
 	if (raft_is_applier())
 		raft_disk_require(RAFT_RESERVE_LAST);
-	if (!is_restricted())
-		return;
-	raft_disk_require(reserve);
-	if (is_watching())
-	{
-		watched_reserve = Max(watched_reserve, reserve);
-		return;
-	}
-	if (timer == MAX_TIMEOUTS)
-		timer = RegisterTimeout(USER_TIMEOUT, check_disk);
-	watched_reserve = reserve;
-	start_position = GetXLogInsertRecPtr();
-	has_canceled = false;
-	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), RAFT_RESERVE_INTERVAL_MS),
-						 RAFT_RESERVE_INTERVAL_MS);
+	if (is_restricted())
+		raft_disk_watch_begin(reserve, may_cancel);
 }
 
 void
 raft_growth_end(void)
 {
-	if (!is_watching())
-		return;
-	disable_timeout(timer, false);
-	if (has_canceled)
-	{
-		QueryCancelPending = false;
-		ereport(ERROR, (raft_errdisk_is_low()));
-	}
+	if (is_watching())
+		raft_disk_watch_end();
 }
 
 void
 raft_growth_explain_cancel(void)
 {
-	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !has_canceled)
+	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !raft_disk_watch_has_canceled())
 		return;
 
-	/*
-	 * Stop the timer. An EXCEPTION block may catch the error, and we must not cancel its handler,
-	 * too.
-	 */
-	disable_timeout(timer, false);
-	QueryCancelPending = false;
+	/* An EXCEPTION block may catch the error, and we must not cancel its handler, too. */
+	raft_disk_watch_stop();
 	(void) raft_errdisk_is_low();
 }
 
@@ -152,10 +114,10 @@ void
 raft_growth_xact_event(XactEvent event)
 {
 	is_committing = event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE;
-	if (is_committing && (has_canceled || raft_statement_depth() == 0))
+	if (is_committing && (raft_disk_watch_has_canceled() || raft_statement_depth() == 0))
 		raft_growth_end();
 	else if (event == XACT_EVENT_ABORT && is_watching())
-		disable_timeout(timer, false);
+		raft_disk_watch_stop();
 
 	/*
 	 * A subscription's worker writes its rows without any statement.  capture_write() checks the

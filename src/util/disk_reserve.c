@@ -26,7 +26,6 @@
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
 #include "postmaster/bgwriter.h"
-#include "util/assert.h"
 #include "util/disk_reserve.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -41,13 +40,14 @@
 #define CHECKPOINT_INTERVAL_S	5
 #define CHECKPOINT_BYTES		(1024 * 1024)
 
-/* The state of RAFT_CALL_WATCHING_DISK(). */
-static struct
+/* The state of raft_disk_watch_begin(), which its timeout handler shares. */
+static volatile struct
 {
 	TimeoutId	timer;			/* MAX_TIMEOUTS until it is registered */
-	RaftDiskReserve reserve;
+	RaftDiskReserve reserve;	/* the reserve that the timer enforces */
+	bool		(*may_cancel) (void);	/* NULL if a cancel is always allowed */
 	XLogRecPtr	start;			/* the WAL's insert position when the timer was enabled */
-	volatile sig_atomic_t has_canceled;
+	sig_atomic_t has_canceled;	/* has the timer requested a cancel since then? */
 }			watch = {.timer = MAX_TIMEOUTS};
 
 /*
@@ -142,37 +142,62 @@ raft_disk_require(RaftDiskReserve reserve)
 
 /*
  * Timeout handler that requests a query cancel once the disk is low, and again at each further call, because an
- * index's function may catch the error.
+ * index's function may catch the error.  A signal handler must not call GetXLogInsertRecPtr(), which takes a
+ * spinlock, so we use the position of our own last WAL record instead.
  */
 static void
 cancel_if_low(void)
 {
-	if (watch.has_canceled || raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr)))
+	if ((watch.may_cancel == NULL || watch.may_cancel()) &&
+		(watch.has_canceled || raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr))))
 		watch.has_canceled = QueryCancelPending = InterruptPending = true;
 }
 
 void
-raft_disk_watch_begin(RaftDiskReserve reserve)
+raft_disk_watch_begin(RaftDiskReserve reserve, bool (*may_cancel) (void))
 {
 	raft_disk_require(reserve);
+	if (raft_disk_watch_is_active())
+	{
+		watch.reserve = Max(watch.reserve, reserve);
+		return;
+	}
 	if (watch.timer == MAX_TIMEOUTS)
 		watch.timer = RegisterTimeout(USER_TIMEOUT, cancel_if_low);
-	raft_assert(!get_timeout_active(watch.timer));
 	watch.reserve = reserve;
+	watch.may_cancel = may_cancel;
 	watch.start = GetXLogInsertRecPtr();
 	watch.has_canceled = false;
 	enable_timeout_every(watch.timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), RAFT_RESERVE_INTERVAL_MS),
 						 RAFT_RESERVE_INTERVAL_MS);
 }
 
+bool
+raft_disk_watch_is_active(void)
+{
+	return watch.timer != MAX_TIMEOUTS && get_timeout_active(watch.timer);
+}
+
+bool
+raft_disk_watch_has_canceled(void)
+{
+	return watch.has_canceled;
+}
+
+void
+raft_disk_watch_stop(void)
+{
+	disable_timeout(watch.timer, false);
+	if (watch.has_canceled)
+		QueryCancelPending = false;
+}
+
 void
 raft_disk_watch_end(void)
 {
-	disable_timeout(watch.timer, false);
-	if (!watch.has_canceled)
-		return;
-	QueryCancelPending = false;
-	ereport(ERROR, (raft_errdisk_is_low()));
+	raft_disk_watch_stop();
+	if (watch.has_canceled)
+		ereport(ERROR, (raft_errdisk_is_low()));
 }
 
 /*

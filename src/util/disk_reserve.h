@@ -44,7 +44,7 @@ extern int	raft_errdisk_is_low(void);
  */
 #define RAFT_CALL_WATCHING_DISK(reserve, call) \
 	do { \
-		raft_disk_watch_begin(reserve); \
+		raft_disk_watch_begin(reserve, NULL); \
 		PG_TRY(); \
 		{ \
 			call; \
@@ -58,10 +58,23 @@ extern int	raft_errdisk_is_low(void);
 		raft_disk_watch_end(); \
 	} while (0)
 
-/* For RAFT_CALL_WATCHING_DISK() only: starts a timer that requests a query cancel if the disk gets low. */
-extern void raft_disk_watch_begin(RaftDiskReserve reserve);
+/*
+ * Like raft_disk_require(), but also starts a timer that requests a query cancel if the disk gets low later, and
+ * if "may_cancel" is NULL or returns true in the signal handler.  If the timer is already active, it goes on with
+ * the larger of the two reserves.
+ */
+extern void raft_disk_watch_begin(RaftDiskReserve reserve, bool (*may_cancel) (void));
 
-/* For RAFT_CALL_WATCHING_DISK() only: stops that timer, and raises ERROR 53100 if it has requested a cancel. */
+/* Returns true while that timer is active.  After an error, PostgresMain() disables it. */
+extern bool raft_disk_watch_is_active(void);
+
+/* Returns true if that timer has requested a cancel since it was last started. */
+extern bool raft_disk_watch_has_canceled(void);
+
+/* Stops that timer, and withdraws its request for a cancel. */
+extern void raft_disk_watch_stop(void);
+
+/* Like raft_disk_watch_stop(), but raises ERROR 53100 if the timer has requested a cancel. */
 extern void raft_disk_watch_end(void);
 
 /* Asks for a checkpoint if the WAL has entered a new segment since the last call, and the disk is low. */

@@ -134,29 +134,43 @@ raft_ignore_fatal_settings(void)
 #endif
 }
 
-/*
- * The PqCommMethods that raft_at_ready_for_query() has replaced, or NULL while none are replaced,
- * and the function that it was asked to call.
- */
+/* The PqCommMethods that wrap_put_message() has replaced, or NULL before its first call. */
 static const PQcommMethods *original_methods = NULL;
+
+/* The callbacks of raft_intercept_messages() and of raft_at_ready_for_query(), or NULL. */
+static bool (*interceptor) (char type) = NULL;
 static void (*ready_callback) (void) = NULL;
 
-/*
- * Sends a message to the client, in place of the original putmessage method.  After ReadyForQuery,
- * puts the original methods back and calls the callback.
- */
+/* Sends a message to the client, in place of the original putmessage method, and calls the two callbacks. */
 static int
 put_message(char type, const char *data, size_t length)
 {
-	int			result = original_methods->putmessage(type, data, length);
+	int			result = 0;
 
-	if (type == 'Z')
+	if (interceptor == NULL || !interceptor(type))
+		result = original_methods->putmessage(type, data, length);
+	if (type == 'Z' && ready_callback != NULL)
 	{
-		PqCommMethods = original_methods;
-		original_methods = NULL;
-		ready_callback();
+		void		(*callback) (void) = ready_callback;
+
+		ready_callback = NULL;
+		callback();
 	}
 	return result;
+}
+
+/* Makes all further messages to the client pass through put_message(). */
+static void
+wrap_put_message(void)
+{
+	static PQcommMethods methods;
+
+	if (original_methods != NULL)
+		return;
+	original_methods = PqCommMethods;
+	methods = *original_methods;
+	methods.putmessage = put_message;
+	PqCommMethods = &methods;
 }
 
 /*
@@ -168,15 +182,21 @@ put_message(char type, const char *data, size_t length)
 void
 raft_at_ready_for_query(void (*callback) (void))
 {
-	static PQcommMethods methods;
-
 	ready_callback = callback;
-	if (original_methods != NULL)
-		return;
-	original_methods = PqCommMethods;
-	methods = *original_methods;
-	methods.putmessage = put_message;
-	PqCommMethods = &methods;
+	wrap_put_message();
+}
+
+/*
+ * Has "callback" called for each further message to the client.  To let the callback execute a replication
+ * command, we rely on exec_simple_query(), which calls NullCommand() after finish_xact_command(), and while
+ * debug_query_string is still set.
+ */
+void
+raft_intercept_messages(bool (*callback) (char type))
+{
+	raft_assert(interceptor == NULL);
+	interceptor = callback;
+	wrap_put_message();
 }
 
 /* True between raft_skip_connection_limits() and raft_skip_connection_limits_end(). */

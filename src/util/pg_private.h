@@ -54,6 +54,13 @@ extern void raft_ignore_fatal_settings(void);
 extern void raft_at_ready_for_query(void (*callback) (void));
 
 /*
+ * Calls "callback" with the type of each further message to the client.  If it returns true, the
+ * message is not sent.  For EmptyQueryResponse, it may do all that a replication command does.
+ * Call this only once, during the login.
+ */
+extern void raft_intercept_messages(bool (*callback) (char type));
+
+/*
  * Registers a transaction callback that runs after all others, even after those that are registered
  * already.  Call this while the library is being preloaded.
  */
@@ -423,13 +430,6 @@ extern void raft_replication_slot_invalidate(void);
  */
 struct ReplicationSlot;
 extern void raft_replication_slot_count_idle(struct ReplicationSlot *slot, bool counts);
-
-/*
- * Calls "callback" with the type of each further message to the client.  If it returns true, the
- * message is not sent.  For EmptyQueryResponse, it may do all that a replication command does.
- * Call this only once, during the login.
- */
-extern void raft_intercept_messages(bool (*callback) (char type));
 
 /* Returns the parse tree of a replication command.  Raises ERROR 42601 for a syntax error. */
 extern Node *raft_parse_replication_command(const char *text);

@@ -7,14 +7,9 @@
  */
 #include "util/pg_private.h"
 
-/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
-#undef ENABLE_GSS
-
-#include "libpq/libpq.h"
 #include "replication/slot.h"
 #include "replication/walsender_private.h"
 #include "storage/proc.h"
-#include "util/assert.h"
 #include "utils/timestamp.h"
 
 /*
@@ -70,34 +65,6 @@ raft_replication_slot_count_idle(ReplicationSlot *slot, bool counts)
 		slot->inactive_since = now;
 	SpinLockRelease(&slot->mutex);
 #endif
-}
-
-/* The methods that raft_intercept_messages() has replaced, and its argument. */
-static const PQcommMethods *socket_methods;
-static bool (*interceptor) (char type);
-
-static int
-put_unless_intercepted(char type, const char *data, size_t length)
-{
-	return interceptor(type) ? 0 : socket_methods->putmessage(type, data, length);
-}
-
-/*
- * Has "callback" called for each further message to the client.  To let the callback execute a replication
- * command, we rely on exec_simple_query(), which calls NullCommand() after finish_xact_command(), and while
- * debug_query_string is still set.
- */
-void
-raft_intercept_messages(bool (*callback) (char type))
-{
-	static PQcommMethods methods;
-
-	raft_assert(interceptor == NULL);	/* or put_unless_intercepted() would call itself */
-	interceptor = callback;
-	socket_methods = PqCommMethods;
-	methods = *socket_methods;
-	methods.putmessage = put_unless_intercepted;
-	PqCommMethods = &methods;
 }
 
 /* Calls the parser of walsender_private.h, as exec_replication_command() does. */

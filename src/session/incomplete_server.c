@@ -35,6 +35,7 @@
 #include "session/termination.h"
 #include "tcop/tcopprot.h"
 #include "util/catalog_rows.h"
+#include "util/execution.h"
 #include "util/pg_private.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
@@ -283,9 +284,8 @@ raft_incomplete_xact_event(XactEvent event)
 {
 	const char *missing = NULL;
 
-	/* A background worker has no client, even if it makes up a Port, as those of pglogical do. */
-	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || MyProcPort == NULL ||
-		MyBackendType == B_BG_WORKER || IsBinaryUpgrade || raft_login_is_member(MyProcPort))
+	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || !raft_has_client() || IsBinaryUpgrade ||
+		raft_login_is_member(MyProcPort))
 		return;
 
 	/*

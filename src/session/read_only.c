@@ -63,6 +63,7 @@
 #include "session/read_only.h"
 #include "session/stale_login.h"
 #include "tcop/pquery.h"
+#include "util/execution.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/fmgroids.h"
@@ -123,7 +124,7 @@ static RaftTerm written_term;
 static bool
 is_listed(void)
 {
-	return raft_database_is_listed(MyProcPort != NULL ? MyProcPort->database_name :
+	return raft_database_is_listed(raft_has_client() ? MyProcPort->database_name :
 								   get_database_name(MyDatabaseId)) &&
 		!(is_local && raft_replicates_server());
 }

@@ -12,6 +12,8 @@
 #ifndef RAFT_EXECUTION_H
 #define RAFT_EXECUTION_H
 
+#include "miscadmin.h"
+
 typedef enum RaftProcessKind
 {
 	/* a client's backend, or any other process that is not a worker of raft_pg */
@@ -46,6 +48,16 @@ typedef struct RaftExecution
 } RaftExecution;
 
 extern RaftExecution raft_execution;
+
+/*
+ * Returns true if MyProcPort describes a client.  It is not enough to compare that with NULL: a background worker
+ * may make up an empty Port, as those of pglogical do.
+ */
+static inline bool
+raft_has_client(void)
+{
+	return MyProcPort != NULL && MyBackendType != B_BG_WORKER;
+}
 
 /* Returns true in each of raft_pg's background workers, including the appliers. */
 static inline bool

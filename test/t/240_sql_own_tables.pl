@@ -178,6 +178,11 @@ is( subscription_error(
 	refusal('raft.settings'),
 	'a subscription cannot change a setting of the servers');
 
+# --- another library's worker ---
+
+$cluster->execute($leader, q{SELECT execute_in_worker('intruder', 'SELECT try_all()')});
+writes_nothing($leader, 'intruder', $superuser, "another library's worker");
+
 end_unless_extra();
 
 is_deeply(
@@ -222,8 +227,6 @@ $cluster->execute($leader, $_) foreach 'DROP SUBSCRIPTION s', 'GRANT pg_write_al
 
 # --- the workers of other libraries, and the notifier ---
 
-$cluster->execute($leader, q{SELECT execute_in_worker('intruder', 'SELECT try_all()')});
-writes_nothing($leader, 'intruder', $superuser, "another library's worker");
 $cluster->execute($leader,
 	"SELECT execute_in_worker('intruder', format('SELECT insert_directly(%s)', c.oid)) FROM $own_tables"
 );

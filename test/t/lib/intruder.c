@@ -7,9 +7,13 @@
  */
 #include "postgres.h"
 
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
+#undef ENABLE_GSS
+
 #include "access/heapam.h"
 #include "access/xact.h"
 #include "executor/spi.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "utils/builtins.h"
@@ -36,10 +40,13 @@ insert_directly(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* Executes the SQL in bgw_extra as a superuser, and commits. */
+/* Executes the SQL in bgw_extra as a superuser, and commits.  Like pglogical, it makes up an empty Port. */
 void
 intruder_main(Datum database)
 {
+	static Port port;
+
+	MyProcPort = &port;
 	BackgroundWorkerUnblockSignals();
 	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(database), InvalidOid, 0);
 	StartTransactionCommand();

@@ -349,6 +349,9 @@ $client->value("SELECT pg_terminate_backend($deaf_pid)");
 
 # --- an idle relay ---
 
+# Use a new session: disable_timeout() leaves the signal of authentication_timeout pending, so that any backend
+# wakes once, a minute after its login.
+$client = relayed();
 my $pid      = relay_pid($client);
 my $switches = sub { join ' ', slurp_file("/proc/$pid/status") =~ /ctxt_switches:\s*(\d+)/g };
 is( $cluster->value(

@@ -8,25 +8,13 @@ use PostgreSQL::Test::Utils;
 use RaftClock;
 use RaftDatabases;
 use RaftDirectory;
-use RaftPlants qw(sql start_empty $revives);
+use RaftPlants qw(sql stop list recover leave_out_others start_empty $revives);
 use Test::More;
 
 my $cluster = RaftDatabases->new;
 my $clock   = RaftClock->new;
 my @all     = $cluster->names;
 my $backups = 0;
-
-sub list { return $cluster->configure(\@all, members => $cluster->list(@_)); }
-sub stop { $cluster->node($_)->stop foreach @_; return; }
-
-sub recover { return sql(a => postgres => 'SELECT raft_recover(accept_loss => true)'); }
-
-# Lets a continue alone, while the others are stopped and keep their data.
-sub leave_out_others
-{
-	stop(qw(b c));
-	return recover();
-}
 
 # Starts the former members, against all advice, and waits until they have a leader of their own.
 sub split_group

@@ -7,25 +7,14 @@ use warnings;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftDirectory;
-use RaftPlants qw(sql start_empty findings $founds $revives);
+use RaftPlants qw(sql stop list leave_out_others start_empty findings $founds $revives);
 use Test::More;
 
 # The server x takes the place of c at times, in a group of its own.
 my $cluster = RaftDatabases->new(spares => ['x']);
 my @all     = $cluster->names;
 
-sub list { return $cluster->configure(\@all, members => $cluster->list(@_)); }
-sub stop { $cluster->node($_)->stop foreach @_; return; }
-
 sub remove_c { return sql(a => postgres => q{SELECT raft_remove_node('c')}); }
-sub recover  { return sql(a => postgres => 'SELECT raft_recover(accept_loss => true)'); }
-
-# Lets a continue alone, while the others are stopped and keep their data.
-sub leave_out_others
-{
-	stop(qw(b c));
-	return recover();
-}
 
 # Stops c, starts a server with its name and address, and waits until that has bootstrapped a group of its own.
 sub start_stranger

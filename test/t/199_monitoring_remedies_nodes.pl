@@ -8,7 +8,7 @@ use Errno qw(ENOSPC);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
 use RaftInjection;
-use RaftPlants qw(sql start_empty $founds $revives);
+use RaftPlants qw(sql stop start_empty $founds $revives);
 use RaftPreload;
 use Test::More;
 
@@ -22,7 +22,6 @@ my $cluster = RaftDatabases->new(
 my @all = $cluster->names;
 my ($injection, $session);
 
-sub stop { $cluster->node($_)->stop foreach @_; return; }
 sub file { return $cluster->node($_[0])->data_dir . "/$_[1]"; }
 
 # Gives all servers these settings of raft_pg until the next call, and waits until they have one of them.
@@ -109,7 +108,8 @@ my @plants = (
 			$cluster->wait_for(a => q{SELECT current_setting('work_mem') = '5MB'});
 			stop(qw(b c));
 			start_empty($_) foreach qw(b c);
-			$cluster->wait_for(a => q{SELECT count(*) = 2 FROM raft_cluster WHERE reason ~ 'the group exists'});
+			$cluster->wait_for(
+				a => q{SELECT count(*) = 2 FROM raft_cluster WHERE reason ~ 'the group exists'});
 		},
 		shows  => { a => 'no leader; postgres b waiting; postgres c waiting' },
 		follow => sub { sql(a => postgres => 'SELECT raft_recover(accept_loss => true)') } },

@@ -6,13 +6,11 @@ use warnings;
 
 use RaftDatabases;
 use RaftInjection;
-use RaftPlants qw(sql start_empty);
+use RaftPlants qw(sql stop start_empty);
 use Test::More;
 
 my $cluster = RaftDatabases->new;
 my ($injection, $session);
-
-sub stop { $cluster->node($_)->stop foreach @_; return; }
 
 sub create_local
 {

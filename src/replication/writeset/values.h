@@ -84,8 +84,7 @@ extern RaftMark raft_value_receive(const RaftCodec *codec, const char **next, co
 /*
  * Appends a canonical form of a value, for use in checksums.  The form is the same on all nodes, and does not
  * depend on how the value is compressed.  All roles that were dropped or do not belong to the group give the
- * same
- * bytes, and so do all databases but the current one.  Needs an active MVCC snapshot.
+ * same bytes, and so do all databases but the current one.  Needs an active MVCC snapshot.
  */
 extern void raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out);
 

@@ -53,7 +53,8 @@ use List::Util qw(any);
 use RaftDirectory;
 use Test::More;
 
-our @EXPORT_OK = qw(sql start_empty findings wait_no_error $founds $revives);
+our @EXPORT_OK =
+  qw(sql stop list recover leave_out_others start_empty findings wait_no_error $founds $revives);
 
 # Advice that begins a new group, which gives two leaders if the present group has one or may get one.
 our $founds = qr/raft_start\(\)\.|raft_recover/;
@@ -80,6 +81,22 @@ sub sql
 
 	$client->close;
 	return $value;
+}
+
+# Stops these servers.
+sub stop { $cluster->node($_)->stop foreach @_; return; }
+
+# Makes raft_pg.members list these servers, everywhere.
+sub list { return $cluster->configure(\@servers, members => $cluster->list(@_)); }
+
+# Lets a continue alone.
+sub recover { return sql(a => postgres => 'SELECT raft_recover(accept_loss => true)'); }
+
+# The same, but first stops the others, which keep their data.
+sub leave_out_others
+{
+	stop(qw(b c));
+	return recover();
 }
 
 # Stops a server, moves its data directory away, and starts an empty server in its place.  A function can prepare

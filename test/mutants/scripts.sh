@@ -57,6 +57,8 @@ find_mutant()
 
     if [ -z "$why" ]; then
         result "$mutant: found by ${script%%_*}" 1 0 $((SECONDS - begin))
+        # a script that fails keeps its servers' data, which would add up to 60 GB
+        [ -n "${KEEP:-}" ] || rm -rf "$work/tap/$script.$mutant"
     else
         echo "$why" >>"$log"
         result "$mutant: NOT FOUND by ${script%%_*}" 0 1 $((SECONDS - begin)) "$log"

@@ -36,7 +36,7 @@ $cluster->becomes(
 
 sub consumer { return RaftConsumer->new($cluster, @_); }
 sub session  { return $cluster->client($_[0] // $leader, user => 'cdc'); }
-sub cdc     { return session($_[1])->value($_[0]); }
+sub cdc      { return session($_[1])->value($_[0]); }
 sub now      { return cdc('SELECT pg_current_wal_lsn()'); }
 
 sub ids
@@ -129,8 +129,7 @@ $writer->answer;
 $cluster->start_again($second);
 
 is("@$exported[0, 3]", 'exported test_decoding', 'a slot is created through a follower');
-is( cdc(
-		q{SELECT slot_name FROM pg_create_logical_replication_slot('polled', 'test_decoding')},
+is( cdc(q{SELECT slot_name FROM pg_create_logical_replication_slot('polled', 'test_decoding')},
 		$first),
 	'polled',
 	'a slot is created in SQL through a follower');
@@ -195,8 +194,7 @@ like($cluster->outcome($leader, "SELECT $_", user => 'reader'), qr/^42501/, "$_ 
   q{pg_replication_slot_advance('polled', '0/1')};
 
 my $hundred = insert(1 .. 100);
-is( cdc(
-		q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn BETWEEN 1 AND 1e8
+is( cdc(q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn BETWEEN 1 AND 1e8
 		FROM pg_replication_slots WHERE slot_name = 'own'}),
 	't',
 	"a replication role sees the lag of a node's own slot in bytes");
@@ -329,8 +327,7 @@ $cluster->eventually(
 	'the lag of a connected consumer falls to zero',
 	sub {
 		$consumer->confirm(now());
-		cdc(
-			q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots WHERE active}
+		cdc(q{SELECT pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots WHERE active}
 		) == 0;
 	});
 
@@ -512,7 +509,12 @@ sub begins
 
 cdc("SELECT pg_create_logical_replication_slot($_)")
   foreach q{'eager', 'test_decoding'}, q{'lazy', 'pgoutput'};
-insert(600, 601);
+
+# Rows before a rename have other positions on each node.
+$cluster->client($leader)->run(
+	'INSERT INTO item VALUES (600)',
+	'INSERT INTO item VALUES (601); ALTER TABLE item RENAME id TO key; ALTER TABLE item RENAME key TO id'
+);
 my $begins = begins();
 
 $cluster->configure([$leader], drain_timeout => '60s');

@@ -48,6 +48,26 @@ sub list_c_at
 }
 sub move_c_back { move_c('127.0.0.1'); return list(@all); }
 
+# Takes the correction of raft_pg.members back while the leader is connecting to c's new address, and repeats it later.
+sub list_c_twice
+{
+	my $link = q{FROM pg_stat_raft_replication WHERE node = 'c'};
+
+	$cluster->pause('c');
+	$cluster->configure(['a'], connect_timeout => '90s');
+	list_c_at('127.0.0.2');
+	$cluster->wait_for(
+		a => "SELECT link = 'connecting' AND last_error_time < now() - interval '1s' $link");
+	list_c_at('127.0.0.1');
+	$cluster->wait_for(a => q{SELECT current_setting('raft_pg.members') ~ 'c=127.0.0.1'});
+	sql(a => postgres => q{SELECT count(pg_terminate_backend(pid, 10000)) FROM pg_stat_activity
+		WHERE backend_type = 'raft_pg starter'});
+	$cluster->resume('c');
+	$cluster->wait_for(a => "SELECT link IN ('waiting', 'streaming') $link");
+	$cluster->configure(['a'], connect_timeout => '2s');
+	return list_c_at('127.0.0.2');
+}
+
 my $alone = 'postgres too few voters';
 
 my @plants = (
@@ -65,6 +85,12 @@ my @plants = (
 		shows   => { a => qr/c unreachable/ },
 		never   => $founds,
 		follow  => sub { list_c_at('127.0.0.2') },
+		clean   => \&move_c_back },
+	{   problem => 'unreachable',
+		case    => 'its address changes while the leader connects',
+		plant   => sub { move_c('127.0.0.2') },
+		shows   => { a => qr/c unreachable/ },
+		follow  => \&list_c_twice,
 		clean   => \&move_c_back },
 	{   problem => 'unreachable',
 		case    => 'its data is lost',

@@ -32,7 +32,7 @@ sub start_stranger
 	return $node->poll_query_until(postgres => 'SELECT raft_is_leader()');
 }
 
-# Starts c at this address, and corrects raft_pg.members.
+# Restarts c at this address.
 sub move_c
 {
 	my ($address) = @_;
@@ -51,8 +51,10 @@ sub move_c_back { move_c('127.0.0.1'); return list(@all); }
 # Takes the correction of raft_pg.members back while the leader is connecting to c's new address, and repeats it later.
 sub list_c_twice
 {
-	my $link = q{FROM pg_stat_raft_replication WHERE node = 'c'};
+	my $link    = q{FROM pg_stat_raft_replication WHERE node = 'c'};
+	my $timeout = sql(a => postgres => 'SHOW raft_pg.connect_timeout');
 
+	# Attempts at the old address fail at once.  One that has lasted a second is at the new address, where it hangs.
 	$cluster->pause('c');
 	$cluster->configure(['a'], connect_timeout => '90s');
 	list_c_at('127.0.0.2');
@@ -60,11 +62,13 @@ sub list_c_twice
 		a => "SELECT link = 'connecting' AND last_error_time < now() - interval '1s' $link");
 	list_c_at('127.0.0.1');
 	$cluster->wait_for(a => q{SELECT current_setting('raft_pg.members') ~ 'c=127.0.0.1'});
+
+	# The starter is calling the new address too, and would store it as soon as c answers.
 	sql(a => postgres => q{SELECT count(pg_terminate_backend(pid, 10000)) FROM pg_stat_activity
 		WHERE backend_type = 'raft_pg starter'});
 	$cluster->resume('c');
 	$cluster->wait_for(a => "SELECT link IN ('waiting', 'streaming') $link");
-	$cluster->configure(['a'], connect_timeout => '2s');
+	$cluster->configure(['a'], connect_timeout => $timeout);
 	return list_c_at('127.0.0.2');
 }
 

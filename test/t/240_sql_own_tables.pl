@@ -178,7 +178,7 @@ is( subscription_error(
 	refusal('raft.settings'),
 	'a subscription cannot change a setting of the servers');
 
-# --- another library's worker ---
+# --- SQL in another library's worker ---
 
 $cluster->execute($leader, q{SELECT execute_in_worker('intruder', 'SELECT try_all()')});
 writes_nothing($leader, 'intruder', $superuser, "another library's worker");
@@ -225,7 +225,7 @@ like(
 	"a subscription's owner needs the privilege to write a table");
 $cluster->execute($leader, $_) foreach 'DROP SUBSCRIPTION s', 'GRANT pg_write_all_data TO loader';
 
-# --- the workers of other libraries, and the notifier ---
+# --- C code in another library's worker, and the notifier ---
 
 $cluster->execute($leader,
 	"SELECT execute_in_worker('intruder', format('SELECT insert_directly(%s)', c.oid)) FROM $own_tables"

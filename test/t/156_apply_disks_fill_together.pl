@@ -194,6 +194,7 @@ foreach my $case (
 	my $files =
 	  q{SELECT string_agg(pg_relation_filenode(indexrelid)::text, ' ' ORDER BY indexrelid) FROM pg_index WHERE indisvalid};
 	my $before = $cluster->value($small, $files);
+	my $begin  = time;
 
 	$disk->resize($small, $disk->used($small) + $megabytes);
 	owner($statement);
@@ -201,6 +202,9 @@ foreach my $case (
 		sub { $cluster->value($small, $failures) || $cluster->value($small, $files) ne $before });
 	is($cluster->value($small, $files), $before, "$builder builds no index into the reserve");
 	$disk->go_on($small);
+
+	# A REINDEX is retried after ten times as long as it has taken (tasks.c), which depends on the machine.
+	local $RaftCluster::patience = $RaftCluster::patience + 11 * (time - $begin);
 	$cluster->eventually(
 		"the index of $builder is built when there is room",
 		sub { $cluster->value($small, $files) ne $before });

@@ -326,7 +326,8 @@ begin_streaming(RaftLink *link, RaftTime now)
 	link->is_down = false;
 	link->clone_since = 0;
 	link->stats.connects++;
-	link->stats.conninfo_hash = RAFT_CONNINFO_HASH(link->conninfos[link->source]);
+	strlcpy(link->stream_conninfo, link->conninfos[link->source], sizeof(link->stream_conninfo));
+	link->stats.conninfo_hash = RAFT_CONNINFO_HASH(link->stream_conninfo);
 	strlcpy(link->stats.address, PQhostaddr(link->conn), sizeof(link->stats.address));
 	link->stats.last_connect = GetCurrentTimestamp();
 	link->since = now;

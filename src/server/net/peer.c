@@ -532,7 +532,7 @@ raft_peers_conninfo(RaftPeers *peers, RaftNodeId id)
 {
 	const RaftLink *link = find_link(peers, id);
 
-	return link != NULL ? link->conninfos[link->source] : NULL;
+	return link != NULL ? raft_link_conninfo_in_use(link) : NULL;
 }
 
 int

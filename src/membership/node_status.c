@@ -66,7 +66,7 @@ raft_node_status(const char *member, RaftNodeRow *row, uint64 *log_id)
 		return state;
 	}
 	if (raft_find_data() != NULL)
-		return "data";
+		return raft_node_row_read(row) ? raft_node_status(member, row, log_id) : "data";
 	if (raft_starts_from_settings(MyDatabaseId))
 		raft_describe_listed(NULL, row, &listed);
 	return "empty";

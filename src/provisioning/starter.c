@@ -169,6 +169,13 @@ is_outdated(const RaftGivenMembers *members)
 					  PointerGetDatum(raft_members_bootstrap(members)), false, -1);
 }
 
+/* Returns true if this database has a node, and then fills in *row.  The extension need not exist. */
+static bool
+read_node(RaftNodeRow *row)
+{
+	return raft_database_is_member(MyDatabaseId) && raft_node_row_read(row);
+}
+
 /*
  * Returns true if the starter need not bootstrap or join a group for this database, and sets *has_node to
  * whether the database has a Raft node.  With a node, that is so once its group is formed, or if the node
@@ -181,12 +188,16 @@ is_settled(bool *has_node)
 	RaftNodeRow row;
 	char	   *data;
 
-	*has_node = raft_database_is_member(MyDatabaseId) && raft_node_row_read(&row);
+	*has_node = read_node(&row);
 	if (*has_node)
 		return raft_node_is_formed(&row) || raft_database_is_alone(MyDatabaseId) ||
 			raft_group_find(MyDatabaseId) == NULL || raft_find_user_object() != NULL;
 	if (raft_database_awaits_adoption(MyDatabaseId) || (data = raft_find_data()) == NULL)
 		return false;
+
+	/* A session may have started a node while we were searching. */
+	if (read_node(&row))
+		return is_settled(has_node);
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" does not start from settings, because database \"%s\" has %s",
 					raft_node_name, get_database_name(MyDatabaseId), data),

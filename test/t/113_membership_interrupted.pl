@@ -65,6 +65,26 @@ is(run('d', q{SELECT node_id FROM raft_start('d')}),
 $cluster->becomes('d', 'SELECT state FROM raft_state()',
 	'not started', 'a raft_start() that cannot form its group is undone');
 
+# The starter and another session have seen no node, and look for data while raft_start() commits.
+$cluster->waits('d', qr/is not in "raft_pg.members" of the leader/);
+my $finding = RaftInjection->new($cluster, 'd');
+my $asking  = $cluster->client('d');
+my $starter = run('d', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'});
+$asking->run('BEGIN', 'LOCK raft.node IN ACCESS SHARE MODE')
+  ;    # so the node stays until we have the answer
+$finding->set(finding_data => "wait $starter");
+$finding->wait_reached('finding_data');
+$finding->set(finding_data => 'wait ' . $asking->value('SELECT pg_backend_pid()'));
+$asking->send_query(q{SELECT state FROM raft.node_status('d')});
+$finding->wait_reached('finding_data');
+run('d', q{SELECT raft_start('d')});
+$finding->clear('finding_data');
+is($asking->answer->{rows}[0][0],
+	'forming', 'a node that has just started does not answer that it has left');
+$asking->close;
+$cluster->becomes('d', 'SELECT state FROM raft_state()',
+	'not started', 'the starter does not take a node that has just started for one that has left');
+
 $cluster->configure(['d'], node => '');
 $cluster->becomes('d', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'starter'},
 	0, 'the starter ends when raft_pg.node is unset');
@@ -75,9 +95,10 @@ $cluster->make_leader('b');    # its log still has the first configuration, with
 (my $joining = RaftInjection->new($cluster, 'd'))->set('iteration', 'wait');
 run('d', "SELECT raft_join('d', '$place@{[ $cluster->node('b')->port ]}', kind => 'witness')");
 $joining->wait_reached('iteration');
-is(run('d', q{SELECT state FROM raft.node_status('d')}),
+is( run('d', q{SELECT state FROM raft.node_status('d')}),
 	'formed',
-	'a node that has joined does not take itself for an initial member, whose log may be discarded');
+	'a node that has joined does not take itself for an initial member, whose log may be discarded'
+);
 $joining->clear('iteration');
 my $witness = q{SELECT string_agg(concat(kind, change, node_id), ' ') FROM raft.members
 	WHERE node = 'd'};

@@ -70,10 +70,9 @@ $cluster->waits('d', qr/is not in "raft_pg.members" of the leader/);
 my $finding = RaftInjection->new($cluster, 'd');
 my $asking  = $cluster->client('d');
 my $starter = run('d', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg starter'});
-$asking->run('BEGIN', 'LOCK raft.node IN ACCESS SHARE MODE')
-  ;    # so the node stays until we have the answer
 $finding->set(finding_data => "wait $starter");
 $finding->wait_reached('finding_data');
+kill STOP => $starter;    # or it would continue when the injection point is set again
 $finding->set(finding_data => 'wait ' . $asking->value('SELECT pg_backend_pid()'));
 $asking->send_query(q{SELECT state FROM raft.node_status('d')});
 $finding->wait_reached('finding_data');
@@ -82,6 +81,7 @@ $finding->clear('finding_data');
 is($asking->answer->{rows}[0][0],
 	'forming', 'a node that has just started does not answer that it has left');
 $asking->close;
+kill CONT => $starter;
 $cluster->becomes('d', 'SELECT state FROM raft_state()',
 	'not started', 'the starter does not take a node that has just started for one that has left');
 

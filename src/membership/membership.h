@@ -85,8 +85,8 @@ extern bool raft_follows_main_database(void);
 
 /*
  * Returns why this database, which has no node, must not bootstrap or join a group by itself, as a phrase to
- * follow "the database has".  Returns NULL if it may.  If another process has just started a node, we take its
- * security label for that of a node that has left.  So a caller that would act on that must hold
+ * follow "the database has".  Returns NULL if it may.  If another process has just started a node, we take the
+ * new security label for that of a node that has left.  So a caller that would act on that must hold
  * raft_node_row_lock(), or look for a node again afterwards.
  */
 extern char *raft_find_data(void);

@@ -215,8 +215,8 @@ extern bool raft_peers_wait(RaftPeers *peers, long timeout_ms, uint32 wait_event
 extern const char *raft_peers_name(RaftPeers *peers, RaftNodeId id);
 
 /*
- * Returns the connection string that is now used for connecting to this peer, or NULL if "peers"
- * does not know that node.
+ * Returns the connection string of the open stream to this peer, or else that of the current or next
+ * attempt.  Returns NULL if "peers" does not know that node.
  */
 extern const char *raft_peers_conninfo(RaftPeers *peers, RaftNodeId id);
 

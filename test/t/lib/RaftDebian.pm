@@ -216,10 +216,15 @@ sub forms_group
 sub alarms
 {
 	my ($name) = @_;
+	my $log = server_log($name);
 
+	# Autovacuum may be in a database that is dropped or replaced.  One server terminates it, too: see
+	# CountOtherDBBackends().  A client that a snapshot terminates would still log a line of its own.
+	$log =~ s/terminating the sessions of this database because its objects get the OIDs//g
+	  if $log =~ s/FATAL:  terminating autovacuum process due to administrator command//g;
 	return join '',
 	  grep { /ERROR|FATAL|PANIC|WARNING|exit code|could not|fail|terminat|unexpected|may exist/ }
-	  map { s/failed: Connection refused//gr } split /^/, server_log($name);
+	  map { s/failed: Connection refused//gr } split /^/, $log;
 }
 
 1;

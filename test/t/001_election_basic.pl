@@ -40,6 +40,11 @@ foreach my $name ($cluster->names)
 {
 	$cluster->value($name, "ALTER SYSTEM SET raft_pg.$_ = '$slow{$_}'") foreach sort keys %slow;
 	$cluster->value($name, 'SELECT pg_reload_conf()');
+
+	# A reload is asynchronous.  The barrier returns after the node worker has had another turn.
+	$cluster->wait_for($name,
+		"SELECT current_setting('raft_pg.heartbeat_interval') = '$slow{heartbeat_interval}'");
+	$cluster->value($name, 'SELECT raft_barrier()');
 }
 
 # Waits until both followers have a stream to the leader other than these; returns the process ids.

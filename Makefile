@@ -40,7 +40,8 @@ ifdef PROTOCOL_TRIAL
 PG_CPPFLAGS += -DRAFT_PROTOCOL_TRIAL=1
 endif
 
-PG_CFLAGS = -std=gnu11 -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-parameter -Wno-declaration-after-statement
+# The language is C23.  GCC 12, with which Debian 12 builds its packages, knows it only as "2x".
+PG_CFLAGS = -std=gnu2x -pthread -fvisibility=hidden -Wall -Wextra -Wno-unused-parameter -Wno-declaration-after-statement
 SHLIB_LINK_INTERNAL = $(libpq)
 SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 

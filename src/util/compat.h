@@ -66,6 +66,18 @@ PG_FUNCTION_INFO_V1(name)
 #endif
 
 /*
+ * PostgreSQL 15 declares a walker as "bool (*walker) ()", which in C23 takes no arguments.  So we
+ * cast ours, as the macros of these names do since 16.
+ */
+#if PG_VERSION_NUM < 160000
+#include "nodes/nodeFuncs.h"
+#define expression_tree_walker(node, walker, context) \
+	expression_tree_walker(node, (bool (*) ()) (pg_funcptr_t) (walker), context)
+#define query_tree_walker(query, walker, context, flags) \
+	query_tree_walker(query, (bool (*) ()) (pg_funcptr_t) (walker), context, flags)
+#endif
+
+/*
  * RaftRelFile identifies a relation's file.  PostgreSQL 16 renamed RelFileNode to RelFileLocator.
  */
 #if PG_VERSION_NUM >= 160000

@@ -295,7 +295,7 @@ create_peers(RaftNode *node, const RaftNodeOrigin *row, const RaftLogRecovery *r
 	init.upgraded_at = row->upgraded_at;
 	init.environment = row->environment;
 	init.opened = note_opened;
-	init.unreachable = note_unreachable;
+	init.failed = note_unreachable;
 	init.removed = note_removed;
 	init.arg = node;
 	node->peers = raft_peers_create(&init);

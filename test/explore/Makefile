@@ -32,7 +32,7 @@ CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) \
 # small cores: three members, and only as much room as they need at these depths
 LIMITS := -DRAFT_MAX_MEMBERS=3 -DRAFT_MAX_HELD=16 -DRAFT_MAX_PENDING=7 \
 	-DRAFT_MAX_RUNS=8 -DRAFT_MAX_INFLIGHT=2 -DRAFT_FORWARD_WINDOW=64
-FLAGS := -std=c11 -O2 -g -Wall -Wextra -Werror -I$(TOP)/src $(LIMITS) $(SANITIZE) $(MORE_FLAGS)
+FLAGS := -std=c2x -O2 -g -Wall -Wextra -Werror -I$(TOP)/src $(LIMITS) $(SANITIZE) $(MORE_FLAGS)
 
 EXPLORE := $(OUT)/explore
 

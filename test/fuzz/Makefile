@@ -29,7 +29,7 @@ FILES ?= $(wildcard $(HERE)/corpus/*)
 # small bounds, so that a short input can reach them
 LIMITS := -DRAFT_MAX_MEMBERS=6 -DRAFT_MAX_HELD=4 -DRAFT_MAX_PENDING=4 -DRAFT_MAX_RUNS=6 -DRAFT_MAX_INFLIGHT=3 \
 	-DRAFT_FORWARD_WINDOW=64
-FLAGS := -std=c11 -O1 -g -fno-omit-frame-pointer -Wall -Wextra -Werror $(LIMITS) $(MORE_FLAGS) \
+FLAGS := -std=c2x -O1 -g -fno-omit-frame-pointer -Wall -Wextra -Werror $(LIMITS) $(MORE_FLAGS) \
 	-I$(TOP)/src 	-isystem $(shell $(PG_CONFIG) --includedir-server) -isystem $(shell $(PG_CONFIG) --includedir)
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=all
 PGPORT := $(firstword $(wildcard $(shell $(PG_CONFIG) --pkglibdir)/libpgport.a \

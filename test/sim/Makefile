@@ -47,7 +47,7 @@ RULES := $(OUT)/order_order.o $(OUT)/order_twophase_order.o $(OUT)/order_throttl
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) \
 	$(RULES)
 
-WARNINGS := -std=c11 -Wall -Wextra -Werror -I$(TOP)/src
+WARNINGS := -std=c2x -Wall -Wextra -Werror -I$(TOP)/src
 FLAGS_fast := -O2 -g
 # bounds so small that every run meets them
 FLAGS_small := -O2 -g -DRAFT_MAX_PENDING=2 -DRAFT_MAX_HELD=2 -DRAFT_MAX_RUNS=8

@@ -464,7 +464,7 @@ report_changes(RaftPeers *peers)
 		if (link->opened)
 			peers->self.init.opened(peers->self.init.arg, link->id);
 		if (link->broke)
-			peers->self.init.unreachable(peers->self.init.arg, link->id);
+			peers->self.init.failed(peers->self.init.arg, link->id);
 		if (link->removed)
 			peers->self.init.removed(peers->self.init.arg);
 		link->opened = link->broke = link->removed = false;

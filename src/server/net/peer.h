@@ -114,10 +114,10 @@ typedef struct RaftPeersInit
 
 	/*
 	 * Callbacks, which only raft_peers_wait() calls: "opened" when a stream to the peer has been
-	 * opened, and "unreachable" when an open stream has ended or the first attempt has failed.
+	 * opened, and "failed" when an open stream has ended or the first attempt has failed.
 	 */
 	void		(*opened) (void *arg, RaftNodeId peer);
-	void		(*unreachable) (void *arg, RaftNodeId peer);
+	void		(*failed) (void *arg, RaftNodeId peer);
 
 	/* Called when a peer has refused our stream because this node was removed from the group. */
 	void		(*removed) (void *arg);

@@ -172,7 +172,7 @@ raft_test_peers(PG_FUNCTION_ARGS)
 	Model	   *model = palloc0(sizeof(Model));
 	RaftPeersInit init = {
 		.self = SELF,.self_name = "self",.boot = 1,.log_id = 1,.incarnation = 1,.environment = "",
-		.opened = ignore,.unreachable = ignore
+		.opened = ignore,.failed = ignore
 	};
 	MemoryContext old = MemoryContextSwitchTo(TopMemoryContext);
 

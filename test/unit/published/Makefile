@@ -15,7 +15,7 @@ TOP := $(abspath $(dir $(firstword $(MAKEFILE_LIST)))/../../..)
 HERE := $(TOP)/test/unit/published
 OUT := $(TOP)/build/published
 
-FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Wno-unused-parameter -Werror
+FLAGS := -std=gnu2x -O2 -g -Wall -Wextra -Wno-unused-parameter -Werror
 PGPORT := $(firstword $(wildcard $(shell $(PG_CONFIG) --pkglibdir)/libpgport.a \
 	$(shell $(PG_CONFIG) --libdir)/libpgport.a))
 PUBLISHED := $(TOP)/src/server/group/double_buffer.c $(TOP)/src/server/group/double_buffer.h

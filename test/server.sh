@@ -198,6 +198,15 @@ install_packages()
     ) >>"$work/apt.log" 2>&1 </dev/null || { tail -n 20 "$work/apt.log" >&2; die "could not install:$missing"; }
 }
 
+# make_venv directory: makes an empty environment for libraries from PyPI, with the Python of .python-version.
+make_venv()
+{
+    local python=python$(<"$top/.python-version")
+
+    command -v "$python" >/dev/null || die "this needs $python in PATH; see https://www.python.org/downloads/"
+    "$python" -m venv --clear "$1"
+}
+
 # PostgreSQL refuses to run as root.  In that case run it as postgres, or as nobody if there is no
 # such user.
 choose_user()

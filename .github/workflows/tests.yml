@@ -142,7 +142,7 @@ jobs:
     name: make check-site
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
-    container: { image: 'debian:12', options: '--init' }
+    container: { image: 'python:3.15', options: '--init' }
     timeout-minutes: 30
     permissions:
       contents: read

@@ -5,7 +5,7 @@
 . "$here/haproxy.bash"
 . "$here/maven.bash"
 packages+=' haproxy'
-version=3.7.1.Final
+version=3.8.0.Final
 rate=50
 STOCK=1000                      # rows of the table that gets incremental snapshots
 
@@ -28,7 +28,7 @@ received()
 # Debezium needs slf4j-api 2.0, but Maven would choose the 1.7 of another dependency.
 create_consumer()
 {
-    fetch_jars org.slf4j:slf4j-{api,simple}:2.0.17 io.debezium:debezium-{embedded,connector-postgres}:$version
+    fetch_jars org.slf4j:slf4j-{api,simple}:2.0.20 io.debezium:debezium-{embedded,connector-postgres}:$version
     start_haproxy '/on-marked-down/d; /tcp-request/d'
     owner_sql "CREATE TABLE stock AS SELECT generate_series(1, $STOCK) AS id; ALTER TABLE stock ADD PRIMARY KEY (id);
         CREATE TABLE signals (id text PRIMARY KEY, type text NOT NULL, data text);

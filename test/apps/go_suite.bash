@@ -1,7 +1,7 @@
 # The steps for the test suite of a Go module.  After the failover, it runs through a follower, and meanwhile on a
 # plain server.  Each test must have the plain server's result, except those in the file "differences".
 #
-# Its file sets "module", "version", "go_minor", and "at_least", the number of tests that must pass.  It defines
+# Its file sets "module", "version", and "at_least", the number of tests that must pass.  It defines
 #     configure_server node       changes the files in that data directory
 #     prepare_database node       creates what the suite needs, as a superuser
 #     environment node address    prints the variables that lead the suite there, one in each line;
@@ -15,7 +15,7 @@ build_suite()
 {
     local package
 
-    need_go "$go_minor"
+    need_go
     go mod init example
     go mod download "$module@$version"
     cp -r --no-preserve=mode "$(go list -m -f '{{.Dir}}' "$module@$version")" suite

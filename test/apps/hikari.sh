@@ -7,7 +7,7 @@ WORKERS=12                      # more than the pool's 10 connections, so that e
 
 set_up()
 {
-    fetch_jars org.slf4j:slf4j-{api,simple}:2.0.17 com.zaxxer:HikariCP:$version $DRIVER
+    fetch_jars org.slf4j:slf4j-{api,simple}:2.0.20 com.zaxxer:HikariCP:$version $DRIVER
     owner_sql 'CREATE TABLE orders (id text PRIMARY KEY, at timestamptz DEFAULT clock_timestamp());
         CREATE TABLE item (id text PRIMARY KEY REFERENCES orders)'
     write Service.java <<'END'

@@ -1,6 +1,6 @@
 # A Java program that keeps documents in large objects.  The driver finds the leader by itself.
 
-packages='libpostgresql-jdbc-java default-jdk-headless'
+packages=libpostgresql-jdbc-java
 
 documents()
 {
@@ -10,6 +10,7 @@ documents()
 
 set_up()
 {
+    need_java
     write Documents.java <<'END'
 import java.io.ByteArrayInputStream;
 import java.sql.*;

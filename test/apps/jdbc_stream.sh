@@ -2,7 +2,7 @@
 # resumes, the program checks and advances its slot in the ways that Debezium does.
 
 . "$here/consumer.bash"
-packages='libpostgresql-jdbc-java default-jdk-headless'
+packages=libpostgresql-jdbc-java
 
 # consume [position]
 consume()
@@ -13,6 +13,7 @@ consume()
 
 create_consumer()
 {
+    need_java
     write Consumer.java <<'END'
 import java.nio.ByteBuffer;
 import java.nio.file.*;

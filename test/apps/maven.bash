@@ -1,6 +1,6 @@
 # For programs in Java whose libraries come from Maven Central.
 
-packages='default-jdk-headless maven'
+packages=ca-certificates
 DRIVER=org.postgresql:postgresql:42.7.15
 
 # fetch_jars group:artifact:version...: puts these and what they depend on into the directory "jars".
@@ -8,6 +8,8 @@ fetch_jars()
 {
     local library group artifact release
 
+    need_java
+    need_version mvn 3.10 --version
     {
         echo '<project><modelVersion>4.0.0</modelVersion>'
         echo '<groupId>test</groupId><artifactId>application</artifactId><version>1</version><dependencies>'
@@ -17,7 +19,7 @@ fetch_jars()
         done
         echo '</dependencies></project>'
     } | write pom.xml
-    mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=jars
+    mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DoutputDirectory=jars
 }
 
 # jdbc_url database: prints one that finds the leader, with the timeouts of doc/tasks/applications.md.

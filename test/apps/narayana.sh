@@ -10,7 +10,7 @@ set_up()
 {
     local database
 
-    fetch_jars org.jboss.narayana.jta:narayana-jta:$version $DRIVER org.jboss.logging:jboss-logging:3.6.1.Final \
+    fetch_jars org.jboss.narayana.jta:narayana-jta:$version $DRIVER org.jboss.logging:jboss-logging:3.6.3.Final \
         jakarta.transaction:jakarta.transaction-api:2.0.1 org.jboss:jboss-transaction-spi:8.0.0.Final
     admin createdb -O app bank
     catch_up

@@ -1,12 +1,13 @@
 # A service with node-postgres and its pool.  The driver takes one host, and is given a follower.
 
-# Debian's node-pg does not install beside Node.js from its makers, whose package includes npm.
-packages="nodejs $(command -v npm >/dev/null || echo npm)"
+packages=ca-certificates
+version=8.23.1
 settings="raft_pg.relay_roles = 'app'"
 
 set_up()
 {
-    npm install --prefix "$dir" --ignore-scripts --no-audit --no-fund pg@8.23.1
+    need_version node 26 --version
+    npm install --prefix "$dir" --ignore-scripts --no-audit --no-fund "pg@$version"
     write service.js <<'END'
 const fs = require('fs');
 const pg = require('pg');

@@ -2,7 +2,7 @@
 # Nagios plugin check_patroni.
 
 . "$here/haproxy.bash"
-packages='haproxy python3-venv'
+packages=haproxy
 version='check_patroni 2.2.0'
 
 # passes node service: succeeds if check_patroni reports OK.

@@ -4,7 +4,6 @@
 . "$here/go_suite.bash"
 module=github.com/jackc/pglogrepl
 version=v0.0.0-20251213150135-2e8d0df862c1
-go_minor=21
 at_least=50
 settings="wal_level = logical
 raft_pg.replication_roles = 'cdc'

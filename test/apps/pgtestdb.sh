@@ -10,7 +10,7 @@ EXAMPLES='MyExample|AQuery|WithLibPqDriver|WithPgxStdlibDriver'
 
 set_up()
 {
-    need_go 21
+    need_go
     ! (: </dev/tcp/localhost/5433) 2>/dev/null || die 'pgtestdb needs port 5433 of localhost, which is in use'
     go mod init example
     go get -t "$MODULE@$version"

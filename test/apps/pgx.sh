@@ -3,8 +3,7 @@
 
 . "$here/go_suite.bash"
 module=github.com/jackc/pgx/v5
-version=v5.13.0
-go_minor=25
+version=v5.14.1
 at_least=2500
 settings="raft_pg.relay_roles = 'app'"
 

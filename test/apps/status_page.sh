@@ -1,7 +1,7 @@
 # The status page in Chromium, through a lag, a failover and a copy.  status_page.py keeps one tab open for
 # each server, so we see that a page updates itself.
 
-packages='chromium python3-venv fonts-dejavu-core'
+packages='chromium fonts-dejavu-core'
 settings='raft_pg.max_apply_delay = -1'
 screenshots=$top/build/status-screenshots
 

@@ -1,11 +1,12 @@
 # A transaction manager in Java, which moves money between two databases, and so two groups, with the
 # XA interface of the JDBC driver.  It runs all the time, and recovers after each error.
 
-packages='libpostgresql-jdbc-java default-jdk-headless'
+packages=libpostgresql-jdbc-java
 settings='max_prepared_transactions = 20'
 
 set_up()
 {
+    need_java
     local database
 
     admin createdb -O app bank

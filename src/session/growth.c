@@ -6,7 +6,12 @@
  * We keep some disk space free so that the server can always write WAL; util/disk_reserve.c says why.  One
  * statement can fill any disk, and PostgreSQL has no hook for the extension of a file.  So while a statement that
  * writes is running, the timer of raft_disk_watch_begin() looks at the disk, and cancels the statement as
- * statement_timeout would.  We then give that error the SQLSTATE of a full disk.
+ * statement_timeout would.
+ *
+ * That cancel can hit any code, such as a function that only computes a value.  If its EXCEPTION block took the
+ * error for its own, the statement would go on with a wrong value.  So the error remains a cancel, which WHEN OTHERS
+ * does not catch, until it leaves the outermost statement; only there do we give it the SQLSTATE of a full disk.  And
+ * after a cancel we never stop the timer before the abort, so that the statement fails even if the error is caught.
  *
  *-------------------------------------------------------------------------
  */
@@ -95,19 +100,18 @@ raft_growth_begin(RaftDiskReserve reserve)
 void
 raft_growth_end(void)
 {
-	if (is_watching())
-		raft_disk_watch_end();
+	if (!is_watching())
+		return;
+	if (raft_disk_watch_has_canceled())
+		ereport(ERROR, (raft_errdisk_is_low()));
+	raft_disk_watch_end();		/* the timer can still fire before this stops it */
 }
 
 void
 raft_growth_explain_cancel(void)
 {
-	if (geterrcode() != ERRCODE_QUERY_CANCELED || !is_watching() || !raft_disk_watch_has_canceled())
-		return;
-
-	/* An EXCEPTION block may catch the error, and we must not cancel its handler, too. */
-	raft_disk_watch_stop();
-	(void) raft_errdisk_is_low();
+	if (geterrcode() == ERRCODE_QUERY_CANCELED && is_watching() && raft_disk_watch_has_canceled())
+		(void) raft_errdisk_is_low();
 }
 
 void

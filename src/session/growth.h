@@ -24,14 +24,14 @@ extern void raft_growth_begin(RaftDiskReserve reserve);
 extern void raft_growth_before_statement(Node *statement);
 
 /*
- * Call this at the end of each outermost statement.  Stops watching the disk, and raises ERROR 53100 if we have
- * requested a cancel because of a full disk, and the statement has not yet noticed it.
+ * Call this at the end of each outermost statement.  Stops watching the disk.  Raises ERROR 53100 instead if we have
+ * requested a cancel because of a full disk, which the statement has not noticed or has caught.
  */
 extern void raft_growth_end(void);
 
 /*
  * If the current error is a query cancel that we requested because the disk is nearly full, turns it into ERROR
- * 53100 (disk_full).  Call this from an error context callback of the outermost statement.
+ * 53100 (disk_full).  Call this in PG_CATCH(), and only when the error leaves the outermost statement.
  */
 extern void raft_growth_explain_cancel(void);
 

@@ -120,6 +120,7 @@ raft_statement_xact_event(XactEvent event)
  * Re-throws the current error; call this in a PG_CATCH block.  If the error is leaving an outermost
  * statement that has proposed commands, raises 08007 instead, with the original error as its
  * detail, unless the error is the apply function's result for the statement's only command.
+ * A cancel because of a full disk also gets its SQLSTATE here, when it leaves an outermost statement.
  * "context" is the memory context into which the original error is copied.
  */
 static void
@@ -127,6 +128,8 @@ raise_again(MemoryContext context)
 {
 	ErrorData  *error;
 
+	if (depth == 0)
+		raft_growth_explain_cancel();
 	if (depth > 0 || n_proposed == 0 || (n_proposed == 1 && has_failed))
 		PG_RE_THROW();
 
@@ -147,14 +150,13 @@ raise_again(MemoryContext context)
 /*
  * Error context callback that changes the SQLSTATE to 08007 and adds a detail, if the session is
  * terminated by SIGTERM or transaction_timeout after the current statement has proposed a command.
- * Other errors are left to raise_again(), except for a cancel because of a full disk.
+ * Other errors are left to raise_again().
  */
 static void
 explain_end(void *arg)
 {
 	int			code = geterrcode();
 
-	raft_growth_explain_cancel();
 	if (n_proposed == 0 ||
 		(code != ERRCODE_ADMIN_SHUTDOWN && code != RAFT_ERRCODE_TRANSACTION_TIMEOUT))
 		return;

@@ -83,6 +83,33 @@ like(error($leader, $orders), qr/^53100/, 'a leader refuses rows while it still 
 is(error($leader, 'DROP TABLE runaway'), '', 'DROP TABLE works on such a leader');
 recovers('followers that are as full apply that');
 
+# Deletes the orders for which a function returns NULL, which it does after an error that it catches.  The leader's
+# disk is low only while that function waits.  Returns the statement's SQLSTATE, and the number of lost orders.
+sub delete_while_disk_is_low
+{
+	my ($caught) = @_;
+	my $client   = $cluster->client($leader);
+	my $count    = 'SELECT count(*) FROM orders';
+	my $before   = $cluster->value($leader, $count);
+
+	$client->run(
+		qq{CREATE FUNCTION pg_temp.checked(id int) RETURNS int LANGUAGE plpgsql AS
+			'BEGIN PERFORM pg_sleep(1000) WHERE id = 1; RETURN id; EXCEPTION WHEN $caught THEN RETURN NULL; END'});
+	$client->send_query('DELETE FROM orders WHERE pg_temp.checked(id) IS NULL');
+	$cluster->wait_for($leader, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
+	$disk->leave_free($leader, 1);
+	my $code = RaftClient::code_of($client->answer);
+
+	$disk->go_on($leader);
+	$client->close;
+	return "$code " . ($before - $cluster->value($leader, $count));
+}
+
+is(delete_while_disk_is_low('OTHERS'),
+	'53100 0', 'a function does not take a low disk for an error of its own');
+is(delete_while_disk_is_low('query_canceled'),
+	'53100 0', 'a statement that was canceled for a low disk fails even if a function catches the cancel');
+
 # --- tables that the followers cannot even create ---
 
 overflow("CREATE TABLE runaway $columns; " . grow('runaway'),

@@ -108,12 +108,13 @@ like(owner('INSERT INTO cache ' . sprintf $rows, 400_000),
 is(owner('DROP TABLE cache'), 'ok', 'its table can be dropped');
 like(owner('CREATE TABLE large AS ' . sprintf $rows, 400_000),
 	qr/^53100/, 'CREATE TABLE AS is stopped while it runs');
-is( owner(
+like(
+	owner(
 			'DO $$BEGIN CREATE TABLE large AS '
 		  . sprintf($rows, 400_000)
-		  . '; EXCEPTION WHEN disk_full THEN PERFORM pg_sleep(0.1); END$$'),
-	'ok',
-	'an EXCEPTION block can catch that error');
+		  . '; EXCEPTION WHEN OTHERS THEN NULL; END$$'),
+	qr/^53100/,
+	'an EXCEPTION block does not catch that error');
 
 # --- a subscription ---
 

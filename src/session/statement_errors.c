@@ -182,26 +182,32 @@ enter_statement(ErrorContextCallback *callback)
 }
 
 /*
- * At the end of an outermost statement that has proposed a command, fires the deferred triggers and
- * constraints, so that their errors are raised within the statement rather than at the commit.
+ * Stops watching the disk at the end of an outermost statement.  If that has proposed a command, first fires the
+ * deferred triggers and constraints, so that their errors are raised within the statement rather than at the commit.
  */
 static void
-fire_deferred(void)
+end_statement(void)
 {
 	/* an empty ConstraintsSetStmt means SET CONSTRAINTS ALL IMMEDIATE */
-	if (depth <= 1 && n_proposed > 0 && IsTransactionState())
+	if (n_proposed > 0 && IsTransactionState())
 		AfterTriggerSetState(makeNode(ConstraintsSetStmt));
+	raft_growth_end();
 }
 
 /*
- * Passed to CALL_AS_STATEMENT() for ExecutorRun() in place of fire_deferred().  Deferred triggers
- * must not be fired at that point, because the query is still open.
+ * Stops watching the disk after ExecutorRun() of an outermost statement, unless ExecPostprocessPlan() has yet to
+ * complete the writes of a WITH clause.  Deferred triggers must not be fired here, because the query is still open.
  */
-#define NOTHING_DEFERRED()		((void) 0)
+static void
+end_run(const QueryDesc *query)
+{
+	if (!query->plannedstmt->hasModifyingCTE)
+		raft_growth_end();
+}
 
 /*
- * Executes "call" with the nesting depth of statements incremented, and then calls at_its_end().
- * If either fails, raise_again() rethrows the error, or replaces it with 08007 if the statement has
+ * Executes "call" with the nesting depth of statements incremented, and after an outermost statement also
+ * "at_its_end".  If either fails, raise_again() rethrows the error, or replaces it with 08007 if the statement has
  * proposed a command.  This is a macro because the hooks have different parameters.
  */
 #define CALL_AS_STATEMENT(call, at_its_end) \
@@ -213,9 +219,8 @@ fire_deferred(void)
 		{ \
 			enter_statement(&callback); \
 			call; \
-			at_its_end(); \
 			if (depth == 1) \
-				raft_growth_end(); \
+				at_its_end; \
 			depth--; \
 		} \
 		PG_CATCH(); \
@@ -229,7 +234,7 @@ fire_deferred(void)
 void
 raft_statement_executor_run(ExecutorRun_hook_type next, RAFT_EXECUTOR_RUN_PARAMS)
 {
-	CALL_AS_STATEMENT(next(RAFT_EXECUTOR_RUN_ARGS), NOTHING_DEFERRED);
+	CALL_AS_STATEMENT(next(RAFT_EXECUTOR_RUN_ARGS), end_run(query));
 }
 
 /*
@@ -239,11 +244,11 @@ raft_statement_executor_run(ExecutorRun_hook_type next, RAFT_EXECUTOR_RUN_PARAMS
 void
 raft_statement_executor_finish(ExecutorFinish_hook_type next, QueryDesc *query)
 {
-	CALL_AS_STATEMENT(next(query), fire_deferred);
+	CALL_AS_STATEMENT(next(query), end_statement());
 }
 
 void
 raft_statement_utility(const RaftUtility *call)
 {
-	CALL_AS_STATEMENT(raft_utility_next(call), fire_deferred);
+	CALL_AS_STATEMENT(raft_utility_next(call), end_statement());
 }

@@ -101,13 +101,18 @@ $cluster->eventually('the group takes writes again when the slot is dropped, wit
 
 # --- one statement ---
 
-leave(90);
-owner('CREATE UNLOGGED TABLE cache (pad text)');
-like(owner('INSERT INTO cache ' . sprintf $rows, 400_000),
-	qr/^53100/, 'a single INSERT is stopped while it runs');
-is(owner('DROP TABLE cache'), 'ok', 'its table can be dropped');
+foreach my $case (
+	[ 'a single INSERT',            "INSERT INTO cache $rows" ],
+	[ 'an INSERT in a WITH clause', "WITH unread AS (INSERT INTO cache $rows) SELECT" ])
+{
+	leave(90);
+	owner('CREATE UNLOGGED TABLE cache (pad text)');
+	like(owner(sprintf $case->[1], 400_000), qr/^53100/, "$case->[0] is stopped while it runs");
+	is(owner('DROP TABLE cache'), 'ok', "the table of $case->[0] can be dropped");
+}
 like(owner('CREATE TABLE large AS ' . sprintf $rows, 400_000),
 	qr/^53100/, 'CREATE TABLE AS is stopped while it runs');
+leave(90);
 like(
 	owner(
 			'DO $$BEGIN CREATE TABLE large AS '

@@ -94,9 +94,11 @@ sub delete_while_disk_is_low
 
 	$client->run(
 		qq{CREATE FUNCTION pg_temp.checked(id int) RETURNS int LANGUAGE plpgsql AS
-			'BEGIN PERFORM pg_sleep(1000) WHERE id = 1; RETURN id; EXCEPTION WHEN $caught THEN RETURN NULL; END'});
+			'BEGIN PERFORM pg_sleep(1000) WHERE id = 1; RETURN id; EXCEPTION WHEN $caught THEN RETURN NULL; END'}
+	);
 	$client->send_query('DELETE FROM orders WHERE pg_temp.checked(id) IS NULL');
-	$cluster->wait_for($leader, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
+	$cluster->wait_for($leader,
+		q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
 	$disk->leave_free($leader, 1);
 	my $code = RaftClient::code_of($client->answer);
 
@@ -108,7 +110,8 @@ sub delete_while_disk_is_low
 is(delete_while_disk_is_low('OTHERS'),
 	'53100 0', 'a function does not take a low disk for an error of its own');
 is(delete_while_disk_is_low('query_canceled'),
-	'53100 0', 'a statement that was canceled for a low disk fails even if a function catches the cancel');
+	'53100 0',
+	'a statement that was canceled for a low disk fails even if a function catches the cancel');
 
 # --- tables that the followers cannot even create ---
 
@@ -195,8 +198,7 @@ my $slots = 'SELECT count(*) FROM pg_replication_slots';
 $cluster->define('CREATE ROLE cdc LOGIN REPLICATION; ' . grow('event'));
 set('replication_roles', 'cdc', $cluster->names);
 overflow(grow('event'));
-is( error(
-		$leader, q{SELECT pg_create_logical_replication_slot('late', 'pgoutput')}, user => 'cdc'),
+is( error($leader, q{SELECT pg_create_logical_replication_slot('late', 'pgoutput')}, user => 'cdc'),
 	'',
 	'the group creates a slot while its followers are stuck');
 run($leader, $_) foreach grow('event'), 'TRUNCATE event';

@@ -40,6 +40,9 @@
 #define CHECKPOINT_INTERVAL_S	5
 #define CHECKPOINT_BYTES		(1024 * 1024)
 
+/* The least time between two calls by raft_disk_check_in_timer(); shorter than the interval of any such timer. */
+#define CHECK_PAUSE_MS			5
+
 /* The state of raft_disk_watch_begin(), which its timeout handler shares. */
 static volatile struct
 {
@@ -141,15 +144,42 @@ raft_disk_require(RaftDiskReserve reserve)
 }
 
 /*
- * Timeout handler that requests a query cancel once the disk is low, and again at each further call, because an
- * index's function may catch the error.  A signal handler must not call GetXLogInsertRecPtr(), which takes a
- * spinlock, so we use the position of our own last WAL record instead.
+ * Calls is_low(), unless its last call has only just returned.  On a network file system, statvfs() can take longer
+ * than a timer's interval.  handle_sig_alarm() returns only when no timeout is due, so without this pause the process
+ * would never leave the signal handler.
+ */
+bool
+raft_disk_check_in_timer(bool (*is_low) (void))
+{
+	static RaftTime paused_until = 0;
+	bool		result;
+
+	if (raft_now() < paused_until)
+		return false;
+	result = is_low();
+	paused_until = raft_deadline_in(CHECK_PAUSE_MS);
+	return result;
+}
+
+/*
+ * Returns true if the disk has less room than the watched reserve.  A signal handler must not call
+ * GetXLogInsertRecPtr(), which takes a spinlock, so we use the position of our own last WAL record instead.
+ */
+static bool
+is_below_watched_reserve(void)
+{
+	return raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr));
+}
+
+/*
+ * Timeout handler that requests a query cancel once the disk is low, and again at each further call, because a
+ * function may catch the error.
  */
 static void
 cancel_if_low(void)
 {
 	if ((watch.may_cancel == NULL || watch.may_cancel()) &&
-		(watch.has_canceled || raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr))))
+		(watch.has_canceled || raft_disk_check_in_timer(is_below_watched_reserve)))
 		watch.has_canceled = QueryCancelPending = InterruptPending = true;
 }
 

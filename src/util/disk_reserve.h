@@ -31,6 +31,12 @@ typedef enum RaftDiskReserve
  */
 extern bool raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position);
 
+/*
+ * Returns the result of is_low(), which examines a disk, or false if the process must first get on with its work.
+ * The handler of a periodic timeout must examine disks only through this function.
+ */
+extern bool raft_disk_check_in_timer(bool (*is_low) (void));
+
 /* Raises ERROR 53100 if the disk has less room than this reserve.  Cheap enough to call for each row. */
 extern void raft_disk_require(RaftDiskReserve reserve);
 

@@ -53,6 +53,17 @@ $cluster->define(
 	CREATE EVENT TRIGGER note_drop ON sql_drop EXECUTE FUNCTION note_drop()});
 owner('CREATE TABLE runaway (pad text); CREATE TABLE orders (id int)');
 
+# --- a file system that is slow to report its free space ---
+
+is( $disk->with_slow_statvfs(sub { owner('CREATE TABLE slow (pad) AS ' . sprintf $rows, 20_000) }),
+	'ok',
+	'a statement ends although each look at the disk outlasts the interval of the timer');
+is( $disk->with_slow_statvfs(
+		sub { $cluster->outcome(($cluster->others($leader))[0], "SELECT raft_repair('$leader')") }),
+	'ok',
+	'a snapshot is installed although each look at the disk outlasts the interval of the timer');
+owner('DROP TABLE slow');
+
 # --- many transactions ---
 
 foreach my $remedy ('TRUNCATE runaway', 'DROP TABLE runaway')
@@ -101,8 +112,7 @@ $cluster->eventually('the group takes writes again when the slot is dropped, wit
 
 # --- one statement ---
 
-foreach my $case (
-	[ 'a single INSERT',            "INSERT INTO cache $rows" ],
+foreach my $case ([ 'a single INSERT', "INSERT INTO cache $rows" ],
 	[ 'an INSERT in a WITH clause', "WITH unread AS (INSERT INTO cache $rows) SELECT" ])
 {
 	leave(90);

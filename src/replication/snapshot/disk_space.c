@@ -25,6 +25,7 @@
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
 #include "storage/fd.h"
+#include "util/disk_reserve.h"
 #include "util/threshold.h"
 #include "utils/timeout.h"
 #include "utils/timestamp.h"
@@ -178,6 +179,18 @@ report_full(const Disk *disk)
 			 errhint("Free some space or enlarge the disk.  Or, if the other members are a majority, replace this node by an empty server, which needs no room for the old contents.")));
 }
 
+/* Returns true, and sets full_disk, if a disk is down to its reserve. */
+static bool
+find_full_disk(void)
+{
+	foreach_ptr(Disk, disk, disks)
+	{
+		if (full_disk == NULL && is_short_of_space(disk, 0))
+			full_disk = disk;
+	}
+	return full_disk != NULL;
+}
+
 /*
  * Timeout handler: requests a query cancel once a disk is down to its reserve, and again at each
  * further call, because the build of an index catches errors.  Also publishes our progress.
@@ -186,12 +199,7 @@ static void
 check_disks(void)
 {
 	raft_progress_count_blocks();
-	foreach_ptr(Disk, disk, disks)
-	{
-		if (full_disk == NULL && is_short_of_space(disk, 0))
-			full_disk = disk;
-	}
-	if (full_disk != NULL)
+	if (full_disk != NULL || raft_disk_check_in_timer(find_full_disk))
 		QueryCancelPending = InterruptPending = true;
 }
 

@@ -98,6 +98,20 @@ sub leave_room
 # Makes the disk report that this many megabytes are free.
 sub leave_free { my ($self, $name, $megabytes) = @_; return $self->set($name, -$megabytes); }
 
+# Calls a function, during which all servers take long to learn how much is free.  Returns its result.
+sub with_slow_statvfs
+{
+	my ($self, $code) = @_;
+	my @files =
+	  map { $self->{cluster}->node($_)->data_dir . '/slow_statvfs' } $self->{cluster}->names;
+
+	PostgreSQL::Test::Utils::append_to_file($_, '') foreach @files;
+	my $result = $code->();
+
+	unlink @files;
+	return $result;
+}
+
 # Returns the megabytes of a server's WAL and databases.
 sub used
 {
@@ -110,7 +124,8 @@ sub used
 }
 
 # Makes the disk report what these files leave of so many megabytes.  They can still grow beyond that.
-sub resize {
+sub resize
+{
 	my ($self, $name, $megabytes) = @_;
 	return $self->set($name, -1_000_000 - $megabytes);
 }

@@ -10,7 +10,7 @@
  * While it is n > 2, the files in the directory of a database cannot grow beyond n kB together,
  * and statvfs() reports nothing as free, except for pg_wal, so that the log does not take what is left.
  * While it is -n - SIZED, statvfs() reports what the WAL and the databases leave of a disk of n MB.
- * Without the file there is no effect.
+ * Without the file there is no effect.  While there is a file "slow_statvfs", statvfs() takes 30 ms.
  *
  *-------------------------------------------------------------------------
  */
@@ -207,6 +207,8 @@ statvfs(const char *path, struct statvfs *result)
 
 	if (real == NULL)
 		real = (int (*) (const char *, struct statvfs *)) dlsym(RTLD_NEXT, "statvfs");
+	if (access("slow_statvfs", F_OK) == 0)
+		nanosleep(&(struct timespec) {.tv_nsec = 30000000}, NULL);
 	if (real(path, result) != 0)
 		return -1;
 	if (state < -SIZED)

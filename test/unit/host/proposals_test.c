@@ -687,7 +687,7 @@ extern PGDLLEXPORT Datum raft_test_proposals(PG_FUNCTION_ARGS);
 Datum
 raft_test_proposals(PG_FUNCTION_ARGS)
 {
-	Identity	me = {raft_my_backend_slot(), MyLatch};
+	volatile Identity me = {raft_my_backend_slot(), MyLatch};
 
 	create_world((uint64) PG_GETARG_INT64(0));
 	raft_injection_hook = at_injection_point;

@@ -21,10 +21,13 @@
 #include "common/ip.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
+#include "libpq/pqsignal.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/postmaster.h"
+#include "storage/ipc.h"
 #include "storage/proc.h"
+#include "storage/procsignal.h"
 #include "tcop/tcopprot.h"
 #include "util/privileges.h"
 #include "utils/guc.h"
@@ -49,9 +52,39 @@
 static const MemoryContextMethods *standard_methods;
 static MemoryContextMethods startup_methods;
 
-/* The buffer for the last packet that ProcessStartupPacket() has read, and that packet's size. */
-static const char *packet;
+/* The buffer for the cancel request that ProcessStartupPacket() is reading, or NULL; and the request's size. */
+static const CancelRequestPacket *packet;
 static int	packet_size;
+
+/*
+ * Prepares for raft_unmatched_cancel_request(), when ProcessStartupPacket() is about to read a cancel request of
+ * "size" bytes into "buffer".
+ *
+ * Since version 19, that function frees the buffer before the request is executed, so we could not see the key any
+ * more.  There we read and execute the request ourselves, and exit.  Like BackendInitialize(), we first block the
+ * signals whose handlers call _exit(), because SendCancelRequest() takes a spinlock.
+ */
+static void
+watch_cancel_request(void *buffer, int size)
+{
+	/* The message must reach emit_log_hook even with log_min_messages = fatal. */
+	if (!message_level_is_interesting(LOG))
+		RAFT_LOG_MIN_MESSAGES = LOG;
+	packet = buffer;
+	packet_size = size;
+
+#if PG_VERSION_NUM >= 190000
+	if (pq_getbytes(buffer, size) == EOF || pg_ntoh32(packet->cancelRequestCode) != CANCEL_REQUEST_CODE)
+		ereport(COMMERROR, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid cancel request packet")));
+	else
+	{
+		sigprocmask(SIG_SETMASK, &BlockSig, NULL);
+		SendCancelRequest((int) pg_ntoh32(packet->backendPID), packet->cancelAuthCode,
+						  size - (int) offsetof(CancelRequestPacket, cancelAuthCode));
+	}
+	proc_exit(0);
+#endif
+}
 
 /*
  * Allocates memory in the contexts that ProcessStartupPacket() uses, until the process has a
@@ -70,15 +103,11 @@ allocate_at_startup(MemoryContext context, Size size RAFT_ALLOC_FLAGS(int flags)
 
 	if (MyProc != NULL)
 		context->methods = standard_methods;
-	if (is_startup && pq_is_reading_msg())
-	{
-		/* A cancel request must reach emit_log_hook even with log_min_messages = fatal. */
-		if (!message_level_is_interesting(LOG) && size > 12 &&
-			pq_peekbyte() == CANCEL_REQUEST_CODE >> 24)
-			RAFT_LOG_MIN_MESSAGES = LOG;
-		packet = chunk;
-		packet_size = size - 1;
-	}
+
+	/* The requests for TLS and GSSAPI begin with the same byte, but are shorter. */
+	if (is_startup && packet == NULL && pq_is_reading_msg() && size > 12 &&
+		pq_peekbyte() == CANCEL_REQUEST_CODE >> 24)
+		watch_cancel_request(chunk, (int) size - 1);
 	return chunk;
 }
 
@@ -105,7 +134,7 @@ raft_unmatched_cancel_request(const ErrorData *edata, int *size)
 		 strcmp(edata->message_id, "wrong key in cancel request for process %d") != 0))
 		return NULL;
 	*size = packet_size - sizeof(ProtocolVersion);
-	return packet + sizeof(ProtocolVersion);
+	return (const char *) &packet->backendPID;
 }
 
 /*

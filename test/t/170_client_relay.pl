@@ -249,12 +249,13 @@ sub run_until
 		});
 }
 
-# Sends a cancel request to the follower, and waits until that has processed it.
+# Sends a cancel request to the follower, and waits until that has processed it.  The arguments
+# are the key, and optionally another request code.
 sub request_cancel
 {
 	my $socket = IO::Socket::INET->new('127.0.0.1:' . $cluster->node($follower)->port);
 
-	$socket->send(pack('N N', 8 + length $_[0], 80877102) . $_[0]);
+	$socket->send(pack('N N', 8 + length $_[0], $_[1] // 80877102) . $_[0]);
 	return sysread($socket, my $nothing, 1);
 }
 
@@ -291,9 +292,10 @@ run_until($client, 'SELECT pg_advisory_xact_lock(1)', 'advisory');
 request_cancel($_)
   foreach $client->{key} ^ "\0\0\0\0\0\0\0\1", $client->{key} ^ "\1", "$client->{key}\0",
   map { substr($client->{key}, 0, $_) } 0, 4, 7;
+request_cancel($client->{key}, 80877101);
 $direct->value('SELECT pg_advisory_unlock(1)');
 is($client->answer->{error},
-	undef, 'a cancel request with a wrong, shorter or longer key has no effect');
+	undef, 'a cancel request with a wrong code, or a wrong, shorter or longer key, has no effect');
 
 is( driver_pid($client),
 	$client->value('SELECT pg_backend_pid()'),

@@ -72,6 +72,9 @@ like($cluster->value($leader, "SELECT reason FROM pg_stat_raft_cluster WHERE nod
 like(join(' ', values %{ error_of($follower, "SELECT raft_repair('$leader')") }),
 	$refusal, 'raft_repair() takes no snapshot from a stranger');
 is($cluster->value($follower, 'TABLE owner'), 'ours', 'the member keeps the rows of its own group');
+
+end_unless_extra();
+
 like(
 	join(
 		' ',
@@ -97,8 +100,6 @@ is(error($follower, 'SELECT raft_repair()'),       '',     'a member can then be
 is($cluster->value($follower, 'TABLE owner', @$_), 'ours', "the member has its group's rows (@$_)")
   foreach [], [ user => 'clerk' ];
 is($cluster->value($their_leader, 'TABLE owner'), 'theirs', 'the other group has kept its rows');
-
-end_unless_extra();
 
 # --- a base backup of a stranger ---
 

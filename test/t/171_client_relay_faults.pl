@@ -11,6 +11,7 @@ use IPC::Run    ();
 use IO::Socket::UNIX;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(configure);
 use Test::More;
@@ -368,6 +369,8 @@ is($_->{parameters}{default_transaction_read_only},
 $cluster->resume($leader);
 $leader = $cluster->wait_leader;
 ($follower, $third) = $cluster->others($leader);
+
+end_unless_extra();
 
 # --- a follower that is cut off ---
 

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use RaftInjection;
 use RaftShorthand qw(configure log_of run);
 use Test::More;
@@ -84,6 +85,37 @@ is( $cluster->client($follower, dbname => 'postgres', user => 'monitor')->value(
 $reader->close;
 $cluster->catch_up;
 
+# --- the cost ---
+
+configure($follower, log_connections  => 'on');
+configure($follower, log_min_messages => 'debug1');
+
+# Returns how many members' sessions and inspectors a query on the leader starts on the follower.
+sub processes_for
+{
+	my $offset = length log_of($follower);
+
+	run($leader, $_[0], 'postgres');
+	my $log = substr(log_of($follower), $offset);
+	return join ' ', map { scalar(() = $log =~ /$_/g) } 'connection authorized: user=raft',
+	  'starting background worker process "raft_pg inspector';
+}
+
+$cluster->eventually('raft_cluster costs a server one session, whatever its databases',
+	sub { processes_for('TABLE raft_cluster') eq '1 0' });
+$cluster->eventually(
+	'raft_check() starts no process in databases that are unchanged and have nothing to look at',
+	sub { processes_for('SELECT raft_check()') eq '3 0' });
+$cluster->define('INSERT INTO stock VALUES (1)');
+like(processes_for('SELECT raft_check()'), qr/ 0$/, 'a change of rows does not make raft_check() look again');
+$cluster->define('CREATE UNLOGGED TABLE cache AS SELECT 1');
+is(run($leader, q{SELECT database, object FROM raft_check() WHERE problem = 'unlogged rows'}, 'postgres'),
+	'app|public.cache', 'raft_check() looks again at a database whose schema has changed');
+
+end_unless_extra();
+
+$cluster->define('DROP TABLE cache');
+
 # --- one database has no leader ---
 
 run($_, 'SELECT raft_stop()', 'shop') foreach $follower, $other;
@@ -149,33 +181,6 @@ is(run($follower, q{SELECT count(error) FROM raft_verify('2s') WHERE database = 
 	1, 'raft_verify() says so if its server does not have a database yet');
 $_->close foreach @lockers;
 becomes_in(['postgres'], \@all, 'SELECT count(*) FROM raft_check()', 0, 'after the copy there is no finding');
-
-# --- the cost ---
-
-configure($follower, log_connections  => 'on');
-configure($follower, log_min_messages => 'debug1');
-
-# Returns how many members' sessions and inspectors a query on the leader starts on the follower.
-sub processes_for
-{
-	my $offset = length log_of($follower);
-
-	run($leader, $_[0], 'postgres');
-	my $log = substr(log_of($follower), $offset);
-	return join ' ', map { scalar(() = $log =~ /$_/g) } 'connection authorized: user=raft',
-	  'starting background worker process "raft_pg inspector';
-}
-
-$cluster->eventually('raft_cluster costs a server one session, whatever its databases',
-	sub { processes_for('TABLE raft_cluster') eq '1 0' });
-$cluster->eventually(
-	'raft_check() starts no process in databases that are unchanged and have nothing to look at',
-	sub { processes_for('SELECT raft_check()') eq '3 0' });
-$cluster->define('INSERT INTO stock VALUES (1)');
-like(processes_for('SELECT raft_check()'), qr/ 0$/, 'a change of rows does not make raft_check() look again');
-$cluster->define('CREATE UNLOGGED TABLE cache AS SELECT 1');
-is(run($leader, q{SELECT database, object FROM raft_check() WHERE problem = 'unlogged rows'}, 'postgres'),
-	'app|public.cache', 'raft_check() looks again at a database whose schema has changed');
 
 # --- encodings ---
 

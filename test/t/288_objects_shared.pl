@@ -256,6 +256,8 @@ foreach my $database (@databases)
 		'all servers have the changed privileges and settings, in the same order');
 }
 
+end_unless_extra();
+
 my $watcher = $cluster->client($leader);    # has no pending statistics
 $watcher->value('BEGIN; CREATE ROLE new ROLE gate');
 cmp_ok(
@@ -305,8 +307,6 @@ execute('app', 'DROP OWNED BY gate, ' . join(', ', map { "u$_" } 1 .. 100));
 execute('app',
 	each_of('DROP ROLE u%1$s; ALTER DATABASE app RESET my.s%1$s') . '; DROP ROLE gate, own, new');
 all_show(without('(u100|gate|my\.)'), 'no server keeps anything of many dropped roles');
-
-end_unless_extra();
 
 # --- pg_dumpall ---
 

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftExtra;
 use RaftShorthand qw(error everywhere run);
 use Test::More;
 
@@ -83,21 +84,6 @@ logged('REVOKE SELECT ON report FROM known_here');
 like(everywhere($rights), qr/^\w{32}$/,
 	'a role that only the leader has renamed can lose a privilege');
 
-# These roles have consecutive OIDs, so PostgreSQL itself would accept all of them with pglz.  With LZ4, the
-# default of version 19, it would not.
-$cluster->define(repeat(2000, 'CREATE ROLE m#'));
-foreach my $object ('report', 'LARGE OBJECT 7')
-{
-	my ($some, $all) =
-	  map { "GRANT SELECT ON $object TO " . join ', ', map { "m$_" } 1 .. $_ } 1500, 2000;
-
-	is(error($leader, $some), '', "$object can have 1600 grantees");
-	like(
-		error($leader, "SET LOCAL default_toast_compression = pglz; $all"),
-		qr/^54000 cannot replicate an access control list/,
-		"$object cannot have more grantees than would fit with other OIDs");
-}
-
 # --- rows with large values ---
 
 # The bodies have equal lengths, so the checksum of a row does not tell them apart.
@@ -150,6 +136,25 @@ logged(
 	'CLUSTER heap USING down', 'DROP INDEX down', 'UPDATE heap SET id = id + 1');
 like(everywhere($docs =~ s/doc/heap/gr),
 	qr/^\w{32}$/, 'followers find rows with large values without an index');
+
+end_unless_extra();
+
+# --- the most grantees ---
+
+# These roles have consecutive OIDs, so PostgreSQL itself would accept all of them with pglz.  With LZ4, the
+# default of version 19, it would not.
+$cluster->define(repeat(2000, 'CREATE ROLE m#'));
+foreach my $object ('report', 'LARGE OBJECT 7')
+{
+	my ($some, $all) =
+	  map { "GRANT SELECT ON $object TO " . join ', ', map { "m$_" } 1 .. $_ } 1500, 2000;
+
+	is(error($leader, $some), '', "$object can have 1600 grantees");
+	like(
+		error($leader, "SET LOCAL default_toast_compression = pglz; $all"),
+		qr/^54000 cannot replicate an access control list/,
+		"$object cannot have more grantees than would fit with other OIDs");
+}
 
 # --- a transaction's past ---
 

@@ -114,6 +114,8 @@ $cluster->in_database(postgres => sub { $cluster->waits($new, qr/./) });
 is_refused('before a server has joined, pg_dump is refused', qw(pg_dump postgres));
 refuses_server_backups('before a server has joined');
 
+end_unless_extra();
+
 # --- a server that copies a database ---
 
 # A lock on each source makes the copy as slow as that of a large database.
@@ -167,8 +169,8 @@ my @barman     = ('barman',     '-c',                                  "$directo
 
 SKIP:
 {
-	skip 'only with EXTRA=1, and with programs that know this version of PostgreSQL', 2
-	  if $ENV{RAFT_WITHOUT_EXTRA} || !RaftManual::pgbackrest_knows_server();
+	skip 'only with programs that know this version of PostgreSQL', 2
+	  if !RaftManual::pgbackrest_knows_server();
 	program(@pgbackrest, 'stanza-create');
 	is_refused('pgBackRest fails on a server that is being filled', @pgbackrest, 'backup');
 
@@ -190,9 +192,6 @@ like(
 	program(@$_),
 	qr/^succeeded: (?!.*WARNING).*CREATE TABLE public.orders/s,
 	"after the copy, @$_ has the table") foreach [qw(pg_dump app)], ['pg_dumpall'];
-
-end_unless_extra();
-
 like(program(base_backup()), qr/^succeeded: $/, 'after the copy, pg_basebackup succeeds');
 
 # --- an owner who creates, renames and drops databases ---

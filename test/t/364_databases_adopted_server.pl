@@ -142,6 +142,9 @@ like(
 is(run('b', q{SELECT count(*) FROM raft_check() WHERE problem = 'local database'}, $_),
 	0, "raft_check() in $_ does not call the databases of an upgraded server local")
   foreach qw(postgres second);
+
+end_unless_extra();
+
 perform('Upgrade to another major version', 'that server' => 'b');
 foreach my $dbname (qw(postgres second))
 {
@@ -150,8 +153,6 @@ foreach my $dbname (qw(postgres second))
 ok(servers(@abc), 'the upgraded server is a member in both databases');
 is(run('b', q{SELECT label FROM pg_shseclabel WHERE objoid = 'married'::regrole}),
 	'maiden', 'a renamed role keeps its key through pg_upgrade');
-
-end_unless_extra();
 
 # --- a lost majority ---
 

@@ -72,6 +72,62 @@ ok($cluster->wait_servers(@all),
 	'a database is adopted once its subscription with two_phase is dropped');
 $leader = $cluster->wait_leader;
 
+# --- too large for the log ---
+
+sub limit_log
+{
+	my ($size) = @_;
+
+	lead("SELECT raft_alter_system('raft_pg.max_log_size', '$size')");
+	return await("SELECT current_setting('raft_pg.max_log_size') = '$size'");
+}
+
+# Returns how often a transaction was too large, after the workers have had time for many more.
+sub attempts
+{
+	await('SELECT true FROM pg_sleep(1.5)');
+	return scalar(() = logs() =~ /ERROR: .*too large for the Raft log/g);
+}
+
+my $fill = q{INSERT INTO large SELECT repeat(md5(i::text), 30) FROM generate_series(1, 6000) i};
+$old->safe_psql(
+	'postgres',
+	"CREATE TABLE large (filler text); $fill; CREATE TABLE small AS SELECT 1 AS id;
+	DROP PUBLICATION everything; CREATE PUBLICATION everything FOR TABLE large, small");
+limit_log('8MB');
+lead('CREATE TABLE large (filler text); CREATE TABLE small (id int)',
+	'CREATE SUBSCRIPTION news ' . $publisher->source);
+finds(
+	'stalled subscription',
+	qr/^$leader news The first copy of table public.large is too large .*raft_pg.max_log_size/,
+	'raft_check() names a first copy that is too large, and the remedy');
+$publisher->arrives('small', 'other tables go on beside a first copy that is too large');
+is(attempts(), 1, 'a copy that is too large for the log is not repeated');
+$cluster->eventually('the publisher keeps no WAL for a first copy that is too large',
+	sub { $publisher->slots eq 'news' });
+
+end_unless_extra();
+
+lead('ALTER SUBSCRIPTION news ENABLE');
+$cluster->eventually('ALTER SUBSCRIPTION has a first copy that was too large tried once more',
+	sub { attempts() == 2 });
+limit_log('64MB');
+$cluster->becomes(\@all, 'SELECT count(*) FROM large',
+	6000, 'a first copy that was too large succeeds with a larger log');
+finds('stalled subscription', qr/^$/, 'a copy that has succeeded is no longer reported as stalled');
+
+await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
+limit_log('8MB');
+$old->safe_psql('postgres', $fill);
+finds(
+	'stalled subscription',
+	qr/^$leader news A transaction of its publisher is too large/,
+	'raft_check() also names a transaction that is too large');
+is(attempts(), 3, 'a transaction that is too large for the log is not repeated');
+limit_log('64MB');
+$cluster->becomes(\@all, 'SELECT count(*) FROM large',
+	12000, 'a transaction that was too large arrives with a larger log');
+
 # --- from a hosted server ---
 
 my $shell_directory = PostgreSQL::Test::Utils::tempdir();
@@ -142,6 +198,7 @@ sub add_partition
 	return $create;
 }
 
+lead('DROP SUBSCRIPTION news');
 $publisher->run(
 	q{DROP PUBLICATION everything; CREATE ROLE admin LOGIN REPLICATION IN ROLE pg_signal_backend;
 	CREATE ROLE shop LOGIN; ALTER ROLE shop SET search_path = "Odd one", public});
@@ -229,62 +286,6 @@ is( join(', ',
 $publisher->run($open);
 is($old->psql('app', "SET ROLE admin; $unlock; INSERT INTO item DEFAULT VALUES"),
 	0, 'the old server takes writes again if one goes back');
-
-# --- too large for the log ---
-
-sub limit_log
-{
-	my ($size) = @_;
-
-	lead("SELECT raft_alter_system('raft_pg.max_log_size', '$size')");
-	return await("SELECT current_setting('raft_pg.max_log_size') = '$size'");
-}
-
-# Returns how often a transaction was too large, after the workers have had time for many more.
-sub attempts
-{
-	await('SELECT true FROM pg_sleep(1.5)');
-	return scalar(() = logs() =~ /ERROR: .*too large for the Raft log/g);
-}
-
-my $fill = q{INSERT INTO large SELECT repeat(md5(i::text), 30) FROM generate_series(1, 6000) i};
-$old->safe_psql(
-	'postgres',
-	"CREATE TABLE large (filler text); $fill; CREATE TABLE small AS SELECT 1 AS id;
-	CREATE PUBLICATION everything FOR TABLE large, small");
-limit_log('8MB');
-lead('CREATE TABLE large (filler text); CREATE TABLE small (id int)',
-	'CREATE SUBSCRIPTION news ' . $publisher->source);
-finds(
-	'stalled subscription',
-	qr/^$leader news The first copy of table public.large is too large .*raft_pg.max_log_size/,
-	'raft_check() names a first copy that is too large, and the remedy');
-$publisher->arrives('small', 'other tables go on beside a first copy that is too large');
-is(attempts(), 1, 'a copy that is too large for the log is not repeated');
-$cluster->eventually('the publisher keeps no WAL for a first copy that is too large',
-	sub { $publisher->slots eq 'news' });
-
-end_unless_extra();
-
-lead('ALTER SUBSCRIPTION news ENABLE');
-$cluster->eventually('ALTER SUBSCRIPTION has a first copy that was too large tried once more',
-	sub { attempts() == 2 });
-limit_log('64MB');
-$cluster->becomes(\@all, 'SELECT count(*) FROM large',
-	6000, 'a first copy that was too large succeeds with a larger log');
-finds('stalled subscription', qr/^$/, 'a copy that has succeeded is no longer reported as stalled');
-
-await(q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel});
-limit_log('8MB');
-$old->safe_psql('postgres', $fill);
-finds(
-	'stalled subscription',
-	qr/^$leader news A transaction of its publisher is too large/,
-	'raft_check() also names a transaction that is too large');
-is(attempts(), 3, 'a transaction that is too large for the log is not repeated');
-limit_log('64MB');
-$cluster->becomes(\@all, 'SELECT count(*) FROM large',
-	12000, 'a transaction that was too large arrives with a larger log');
 
 # --- a slot that keeps much WAL ---
 

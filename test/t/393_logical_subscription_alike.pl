@@ -162,6 +162,8 @@ is($cluster->value($leader, $enabled),
 on_leader(q{COMMIT PREPARED 'reader'}, 'ALTER SUBSCRIPTION news ENABLE');
 arrives('the subscription continues after COMMIT PREPARED');
 
+end_unless_extra();
+
 SKIP:
 {
 	skip 'PostgreSQL reports conflicts from version 18 on', 1 if $version < 18;
@@ -217,7 +219,6 @@ foreach my $case ([ small => 1 ], [ streamed => 3000 ])
 	$publisher->run("SELECT pg_copy_logical_replication_slot('$name', '$slot')");
 	change_slot($name, $slot);
 	arrives("a $name prepared transaction arrives through a copy of the slot, as the hint says");
-	end_unless_extra();
 }
 
 done_testing();

@@ -13,6 +13,7 @@ here := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
 MODULE_big = raft_pg
 EXTENSION = raft_pg
 DATA_built = raft_pg--1.0.sql
+DATA = $(notdir $(wildcard $(here)/raft_pg--*--*.sql))
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 # Every C file below src is a part of the library.
@@ -96,7 +97,7 @@ EXTRA_CLEAN = build $(literals) src/http/*.o
 
 include $(PGXS)
 
-# The script of CREATE EXTENSION consists of the files in src/sql, in the order of their names.
+# The script of SQL version 1.0 consists of the files in src/sql, in the order of their names.
 $(DATA_built): $(sort $(wildcard $(srcdir)/src/sql/*.sql))
 	cat $^ >$@
 

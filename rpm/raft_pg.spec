@@ -5,15 +5,12 @@
 %{!?pgmajorversion:%global pgmajorversion 18}
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
 
-# The version as META.json spells it, which names the source archive.
-%global sversion 1.0.0-rc4
-
 Name:           %{sname}_%{pgmajorversion}
-Version:        1.0.0~rc4
+Version:        1.1.0
 Release:        1%{?dist}
 Summary:        High availability by Raft consensus for PostgreSQL %{pgmajorversion}
 License:        PostgreSQL
-Source0:        %{sname}-%{sversion}.tar.gz
+Source0:        %{sname}-%{version}.tar.gz
 
 BuildRequires:  gcc
 BuildRequires:  krb5-devel
@@ -35,7 +32,7 @@ Background workers run the consensus over ordinary libpq connections, so it
 needs no agent and no other service.
 
 %prep
-%setup -q -n %{sname}-%{sversion}
+%setup -q -n %{sname}-%{version}
 
 %build
 PATH=%{pginstdir}/bin:$PATH %make_build
@@ -55,5 +52,8 @@ export QA_RPATHS=0x0002
 %{pginstdir}/share/extension/%{sname}--*.sql
 
 %changelog
+* Fri Jan 08 2027 The raft_pg authors - 1.1.0-1
+- See CHANGELOG.md.  Once all servers have this version, run ALTER EXTENSION raft_pg UPDATE.
+
 * Tue Jan 05 2027 The raft_pg authors - 1.0.0~rc4-1
-- The candidate for the first release: see CHANGELOG.md.
+- The first release: see CHANGELOG.md.

@@ -287,7 +287,7 @@ copy_sources()
 {
     mkdir "$1"
     (cd "$top" && tar -c --exclude=./.git --exclude='*.o' --exclude='*.so' --exclude='*.bc' --exclude='*.inc' \
-        --exclude=./build --exclude=./tmp_check --exclude='./raft_pg--*.sql' . ) | tar -x -C "$1" --no-same-owner
+        --exclude=./build --exclude=./tmp_check --exclude=./raft_pg--1.0.sql . ) | tar -x -C "$1" --no-same-owner
     [ -z "$server_user" ] || chown -R "$server_user" "$1"
 }
 
@@ -364,34 +364,33 @@ prepare_trial()
     cp -al "$work/stop" "$work/trial"
     cp -a "$work/stop-source" "$tree"
     install -m 644 "$tree/test/trial/update.sql" \
-        "$("$next_bin/pg_config" --sharedir)/extension/raft_pg--1.0--1.1.sql"
+        "$("$next_bin/pg_config" --sharedir)/extension/raft_pg--1.1--1.2.sql"
     as_user patch -s -d "$tree" -p1 --force --fuzz=0 -i test/trial/library.patch &&
         stop_bin=$next_bin build_injection_points -C "$tree" "$@"
 }
 
-# Prints the commit of the last release, which is the first that CHANGELOG.md names in this form.  Prints
-# nothing while there is no release from which these sources can update.
-release_commit()
+# has_commit commit: succeeds if the sources come with a history, and that has this commit.
+has_commit()
 {
-    sed -n 's/^It is commit `\([0-9a-f]*\)`.*/\1/p' "$top/CHANGELOG.md" | head -n 1
+    [ -e "$top/.git" ] && git -C "$top" cat-file -e "$1^{commit}" 2>/dev/null
 }
 
-# prepare_release [make variable=value...]: builds and installs the last release in $work/release; sets
-# "release_bin" to its programs.
-prepare_release()
+# prepare_commit commit name [make variable=value...]: builds a commit of the history, and installs
+# it in $work/name, a copy of the server that prepare_server has made.  Sets "commit_bin" to the
+# copy's programs.
+prepare_commit()
 {
-    local tree=$work/release-source commit
+    local commit=$1 root=$work/$2 tree=$work/$2-source
+    shift 2
 
-    release_bin=$work/release${bin#"$work/server"}
-    commit=$(release_commit)
-    install_packages git
-    git -C "$top" cat-file -e "$commit^{commit}" ||
-        die "this clone does not have the last release, commit \"$commit\": try git fetch --unshallow"
-    cp -al "$work/server" "$work/release"
-    as_user mkdir "$tree"
-    git -C "$top" archive "$commit" Makefile raft_pg.control src | as_user tar -x -C "$tree" &&
-        as_user CCACHE_DEPEND=1 make -s -C "$tree" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all </dev/null &&
-        as_user make -s -C "$tree" PG_CONFIG="$release_bin/pg_config" "$@" install </dev/null
+    commit_bin=$root${bin#"$work/server"}
+    cp -al "$work/server" "$root" &&
+        rm "$("$commit_bin/pg_config" --sharedir)"/extension/raft_pg[.-]* &&
+        as_user mkdir "$tree" &&
+        git -C "$top" archive "$commit" -- ':!doc' ':!test' | as_user tar -x -C "$tree" &&
+        as_user CCACHE_DEPEND=1 make -s -C "$tree" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all \
+            </dev/null &&
+        as_user make -s -C "$tree" PG_CONFIG="$commit_bin/pg_config" "$@" install </dev/null
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

@@ -59,7 +59,7 @@ spec:
                 matchLabels: {app: db}
       containers:
         - name: postgres
-          image: registry.example.com/raft_pg:1.0
+          image: registry.example.com/raft_pg:1.1
           args: [-c, "raft_pg.http_listen=*:8008"]
           ports: [{name: postgresql, containerPort: 5432}, {name: http, containerPort: 8008}]
           envFrom:

@@ -1,4 +1,4 @@
-# Three servers and a witness begin with the last release, or in a plain "make check" with these sources.
+# Three servers and a witness begin with these sources; 072 begins with the last release instead.
 # They get the library of the trial version (test/trial) one at a time under load, and one
 # ALTER EXTENSION completes the update, which adds columns and tables.  No transaction that has begun fails, and the
 # update costs no snapshot.  Until that statement a server can go back; afterwards the old library
@@ -41,8 +41,8 @@ $cluster->configure([ $cluster->names ], election_timeout => '15s');
 $cluster->make_leader('a');
 $cluster->make_witness('w');
 $cluster->set_names(@data);
-my ($old, $new) = ($cluster->value('a', 'SELECT raft.library_version()'), '1.1trial');
-my $unsupported = qr/library \Q$old\E does not support version "1.1"/;
+my ($old, $new) = ($cluster->value('a', 'SELECT raft.library_version()'), '1.2trial');
+my $unsupported = qr/library \Q$old\E does not support version "1.2"/;
 my $protocol    = $cluster->value('a', 'SELECT max(protocol) FROM pg_stat_raft_replication');
 
 # Starts or restarts a server with this library.
@@ -138,7 +138,7 @@ $cluster->empty('c');
 start_with('c', $new);
 all_run();
 is(everywhere($sql_version),
-	'1.0 1.0 1.0', 'a server that joins gets the group\'s older SQL version');
+	'1.1 1.1 1.1', 'a server that joins gets the group\'s older SQL version');
 is($cluster->outcome('b', q{SELECT raft_repair('c')}),
 	'ok', 'the old library installs a snapshot from the new one');
 is($cluster->differences('a'), '', 'both libraries compute the same checksums');
@@ -172,7 +172,7 @@ $cluster->define(q{SELECT raft_alter_system('temp_buffers', '5MB')});
 is($cluster->outcome('b', 'CREATE DATABASE shop'), 'ok', 'mixed libraries create a database');
 all_run(@shop);
 is(everywhere($sql_version, @shop),
-	'1.0 1.0 1.0', 'a database that mixed libraries create has the old SQL version');
+	'1.1 1.1 1.1', 'a database that mixed libraries create has the old SQL version');
 my @disturbed = $ENV{RAFT_LONG} ? qw(blocked crashed) : ();
 $cluster->outcome('b', "CREATE DATABASE $_") && all_run(dbname => $_) foreach @disturbed, 'late';
 
@@ -224,7 +224,7 @@ $cluster->execute('b', q{BEGIN; PREPARE TRANSACTION 'open'});
 like(refusal('b', $update), qr/^55006/, 'the update is refused while a transaction is prepared');
 $cluster->execute('b', q{ROLLBACK PREPARED 'open'});
 my ($script) = glob(
-	(run_command([ "$next_bin/pg_config", '--sharedir' ]))[0] . '/extension/raft_pg--*--1.1.sql');
+	(run_command([ "$next_bin/pg_config", '--sharedir' ]))[0] . '/extension/raft_pg--*--1.2.sql');
 rename $script, "$script.whole" or die "$script: $!";
 append_to_file($script, "-- forgets the new tables\n");
 like(refusal('b', $update),
@@ -283,7 +283,7 @@ is(RaftDatabases::describe($session->answer),
 	'ok', 'the update commits after a command that was proposed meanwhile');
 is(RaftDatabases::describe($later->answer),
 	'ok', 'the update does not deadlock with a later commit that has a request id');
-is(everywhere($sql_version), '1.1 1.1 1.1', 'one statement updates all nodes with data');
+is(everywhere($sql_version), '1.2 1.2 1.2', 'one statement updates all nodes with data');
 is(everywhere('SELECT bool_and(trial) FROM raft.members'), 't t t', 'the update replaces a view');
 is(everywhere('SELECT trial FROM raft.applied'), '0 0 0', 'a node\'s own row gets a new default');
 my $index = $cluster->value('a', 'SELECT raft.trial()');
@@ -349,7 +349,7 @@ $cluster->in_database(
 		  foreach 'UPDATE lost SET n = 2', $update, q{SELECT raft.trial_note('late')};
 		shows('c', 'SELECT apply_error FROM pg_stat_raft', qr/./, @late);
 		is($cluster->value('c', $sql_version, @late),
-			'1.0', 'a stuck follower keeps the old SQL version');
+			'1.1', 'a stuck follower keeps the old SQL version');
 		$cluster->outcome('c', 'SELECT raft_repair()', @late);
 		is(everywhere($notes, @late),  'late late late', 'a repair brings the tables of an update');
 		is($cluster->differences('b'), '',               'no node differs after that repair');
@@ -382,7 +382,7 @@ if (@disturbed)
 	$stop->clear('commit_pending');
 	is(RaftClient::ended_with($session->answer),
 		'08007', 'the COMMIT of an update does not wait forever for a reader');
-	is(everywhere($sql_version, @$blocked), '1.1 1.1 1.1', 'the applier completes that update');
+	is(everywhere($sql_version, @$blocked), '1.2 1.2 1.2', 'the applier completes that update');
 
 	$session = $cluster->client('b', @$crashed);
 	$stop->set('commit_is_next', 'wait');
@@ -391,7 +391,7 @@ if (@disturbed)
 	$stop->clear('commit_is_next');
 	$cluster->wait_leader(qw(a c));
 	$cluster->start_again('b');
-	is(everywhere($sql_version, @$crashed), '1.1 1.1 1.1', 'an update survives a failover');
+	is(everywhere($sql_version, @$crashed), '1.2 1.2 1.2', 'an update survives a failover');
 	$cluster->make_leader('b');
 }
 
@@ -414,7 +414,7 @@ ok( shows('c', 'SELECT apply_error FROM pg_stat_raft', $unsupported, @shop),
 like(refusal('c', q{INSERT INTO done VALUES ('')}), $unsupported,
 	'the old library takes no writes');
 start_with('c', $new);
-is(everywhere($sql_version, @shop), '1.1 1.1 1.1', 'with the new library, that server continues');
+is(everywhere($sql_version, @shop), '1.2 1.2 1.2', 'with the new library, that server continues');
 is(everywhere($snapshot),           $snapshots,    'going back too late has cost no snapshot');
 is($cluster->differences('b'),      '',            'no node differs after the update');
 
@@ -475,7 +475,7 @@ if ($ENV{RAFT_LONG})
 {
 	$cluster->outcome('c', 'CREATE DATABASE shop');
 	is(everywhere($sql_version, @shop),
-		'1.1 1.1 1.1', 'a new database now gets the new SQL version');
+		'1.2 1.2 1.2', 'a new database now gets the new SQL version');
 }
 
 done_testing();

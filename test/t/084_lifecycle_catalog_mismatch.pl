@@ -50,14 +50,14 @@ my %reason = (
 my $directory = $node->config_data('--sharedir') . '/extension';
 foreach my $name (sort keys %update)
 {
-	PostgreSQL::Test::Utils::append_to_file("$directory/raft_pg--1.0--$name.sql",
-		"UPDATE pg_extension SET extversion = '1.0' WHERE extname = 'raft_pg'; $update{$name};\n");
+	PostgreSQL::Test::Utils::append_to_file("$directory/raft_pg--1.1--$name.sql",
+		"UPDATE pg_extension SET extversion = '1.1' WHERE extname = 'raft_pg'; $update{$name};\n");
 }
 
 END
 {
 	unlink glob
-	  "$directory/raft_pg--1.0--{applied,failures,node,node_bytes,node_type,planted,unlogged}.sql"
+	  "$directory/raft_pg--1.1--{applied,failures,node,node_bytes,node_type,planted,unlogged}.sql"
 	  if defined $directory;
 }
 

@@ -366,7 +366,7 @@ is( $cluster->value(
 
 like(run('DROP EXTENSION raft_pg'), qr/^55000/, 'a member cannot drop raft_pg');
 put(\@all,
-	'raft_pg--1.0--next.sql' =>
+	'raft_pg--1.1--next.sql' =>
 	  q{CREATE FUNCTION raft.next() RETURNS void AS 'MODULE_PATHNAME' LANGUAGE c;});
 like(
 	run('ALTER EXTENSION raft_pg UPDATE TO next'),

@@ -15,7 +15,7 @@
 #include "utils/snapmgr.h"
 
 #define RAFT_ENTRY_TRIAL	(RAFT_ENTRY_KIND_MAX + 1)
-#define SQL_VERSION_1_1		1	/* position in raft_sql_versions */
+#define SQL_VERSION_1_2		2	/* position in raft_sql_versions */
 
 extern const RaftTable raft_trial_entries_table;
 extern const RaftTable raft_trial_notes_table;
@@ -45,7 +45,7 @@ raft_sql_trial_note(PG_FUNCTION_ARGS)
 Datum
 raft_sql_trial(PG_FUNCTION_ARGS)
 {
-	if (raft_sql_version() < SQL_VERSION_1_1)
+	if (raft_sql_version() < SQL_VERSION_1_2)
 		ereport(ERROR, (errmsg("the extension has not been updated")));
 	PG_RETURN_INT64(raft_propose_applied("raft.trial()", (RaftNewEntry) {RAFT_ENTRY_TRIAL, "", 0}, 0));
 }

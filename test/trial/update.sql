@@ -1,4 +1,4 @@
--- The update script of the trial version, which is installed as raft_pg--1.0--1.1.sql.
+-- The update script of the trial version, which is installed as raft_pg--1.1--1.2.sql.
 
 -- tables that each node writes for itself; raft.peers has had no TOAST table so far
 ALTER TABLE raft.applied ADD COLUMN trial bigint DEFAULT 0;

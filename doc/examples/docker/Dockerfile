@@ -10,7 +10,7 @@ RUN apt-get update && \
     apt-get install -y --no-install-recommends \
         build-essential libicu-dev libmicrohttpd-dev libpq-dev "postgresql-server-dev-$PG_MAJOR=$PG_VERSION"
 WORKDIR /source
-COPY Makefile raft_pg.control ./
+COPY Makefile raft_pg.control raft_pg--*--*.sql ./
 COPY src src
 RUN make -j "$(nproc)" && make install DESTDIR=/staged
 

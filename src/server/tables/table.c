@@ -37,9 +37,9 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-const char *const raft_library_version = "1.0rc4";
+const char *const raft_library_version = "1.1";
 
-const char *const raft_sql_versions[] = {"1.0"};
+const char *const raft_sql_versions[] = {"1.0", "1.1"};
 const int	raft_newest_sql_version = lengthof(raft_sql_versions) - 1;
 
 /* Expands a list of RaftColumn initializers to the fields n_columns and columns of a RaftTable. */

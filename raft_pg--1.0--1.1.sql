@@ -1,0 +1,5 @@
+-- Updates raft_pg from SQL version 1.0 to 1.1.  CREATE EXTENSION runs it too, after the script of 1.0.
+-- The rules for this file are in CONTRIBUTING.md, under "Write an update".
+
+-- complain if the script is sourced in psql rather than by ALTER EXTENSION
+\echo Use "ALTER EXTENSION raft_pg UPDATE" to load this file. \quit

@@ -24,7 +24,6 @@
 #include "replication/catalog/merge.h"
 #include "replication/catalog/temporary_objects.h"
 #include "replication/catalog/upgrade.h"
-#include "replication/order/order_shmem.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/locks.h"
@@ -87,38 +86,6 @@ raft_alignment_request(RaftGroup *group)
 {
 	if (raft_alignment_is_due(group))
 		raft_group_want_maintenance(group);
-}
-
-/* Waits until the write fence is lifted, or this node is no longer the leader. */
-static void
-await_fence(RaftGroup *group)
-{
-	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (raft_group_role(group) == RAFT_LEADER && raft_order_fence(group) == RAFT_FENCE_RAISED)
-		ConditionVariableSleep(&group->state_cv, raft_wait_event("RaftCommitFence"));
-	ConditionVariableCancelSleep();
-}
-
-/*
- * Commits the entry that gives all members this leader's OIDs after pg_upgrade, if such an
- * "alignment" is due.
- *
- * The commit fails if the write fence was raised after the transaction got its xid, which covers every case
- * in which the applier may have changed the catalogs in the meantime.  An error ends the maintenance
- * worker, and the launcher starts it again.
- */
-void
-raft_alignment_run(RaftGroup *group)
-{
-	MemoryContext context = CurrentMemoryContext;
-
-	StartTransactionCommand();
-	if (raft_alignment_is_due(group))
-		await_fence(group);
-	if (raft_alignment_begin(group))
-		ereport(LOG, (errmsg("giving all members the OIDs of this node, after pg_upgrade")));
-	CommitTransactionCommand();
-	MemoryContextSwitchTo(context);
 }
 
 /*

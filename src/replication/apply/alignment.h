@@ -22,15 +22,9 @@
 extern void raft_alignment_request(RaftGroup *group);
 
 /*
- * If this node is the leader and should give all members its OIDs after pg_upgrade, commits the log
- * entry that does so (the "alignment"). Called by the maintenance worker, outside a transaction.
- */
-extern void raft_alignment_run(RaftGroup *group);
-
-/*
  * Appends all replicated catalog rows to "stream", which holds the current transaction's entry, so
  * that the other members can take over this node's OIDs after pg_upgrade. Called during the commit
- * that raft_alignment_run() starts.
+ * that the maintenance worker starts for this purpose.
  */
 extern void raft_alignment_encode(RaftStream *stream);
 

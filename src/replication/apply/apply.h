@@ -39,6 +39,24 @@ extern void raft_session_abort(void);
  */
 extern void raft_session_discard(void);
 
+/*
+ * A callback that does some maintenance in transactions of its own.  If "failure" is not NULL, an earlier
+ * attempt has raised that error, and the callback records it instead.
+ */
+typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
+
+/*
+ * Calls step(arg, failure) in a background worker.  If that raises an error, aborts the
+ * transaction and returns a copy of the error; otherwise returns NULL.
+ */
+extern ErrorData *raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg,
+										   const ErrorData *failure);
+
+/* Returns true if the error only means that the maintenance worker gave way to another process. */
+#define raft_error_is_yield(error) \
+	((error)->sqlerrcode == ERRCODE_QUERY_CANCELED || \
+	 (error)->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED)
+
 /* --- skip.c --- */
 
 /* The SQLSTATE that we record as the result of an entry that raft_skip() has skipped. */
@@ -193,30 +211,12 @@ extern void raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState 
  */
 extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
 
-/* --- maintenance.c --- */
+/* --- progress.c --- */
 
 /*
  * Asks for the maintenance worker if the entries that this process has just committed have left
  * indexes to be built, or tasks in raft.maintenance.
  */
 extern void raft_maintenance_request(RaftGroup *group);
-
-/*
- * A callback that does some maintenance in transactions of its own.  If "failure" is not NULL, an earlier
- * attempt has raised that error, and the callback records it instead.
- */
-typedef void (*RaftMaintenanceStep) (const void *arg, const ErrorData *failure);
-
-/*
- * Calls step(arg, failure) in a background worker.  If that raises an error, aborts the
- * transaction and returns a copy of the error; otherwise returns NULL.
- */
-extern ErrorData *raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg,
-										   const ErrorData *failure);
-
-/* Returns true if the error only means that the maintenance worker gave way to another process. */
-#define raft_error_is_yield(error) \
-	((error)->sqlerrcode == ERRCODE_QUERY_CANCELED || \
-	 (error)->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED)
 
 #endif							/* RAFT_APPLY_H */

@@ -21,6 +21,7 @@
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/subscription_hooks.h"
+#include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/roles/cross_group.h"
@@ -28,6 +29,7 @@
 #include "server/group/status.h"
 #include "server/log/reader.h"
 #include "server/proposal/slots.h"
+#include "server/tables/task_rows.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
 
@@ -229,4 +231,19 @@ raft_applier_check_durable(Applier *applier)
 		applier->oldest.index = 0;
 		raft_group_wake_node(applier->group);
 	}
+}
+
+void
+raft_maintenance_request(RaftGroup *group)
+{
+	bool		has_constraint;
+	bool		has_unbuilt = raft_unbuilt_take_added(&has_constraint);
+	RaftMaintaining priority = has_constraint ? RAFT_MAINTAINING_CONSTRAINT : RAFT_MAINTAINING_INDEX;
+
+	if (has_unbuilt && raft_group_new_builds(group) < priority)
+		raft_group_set_new_builds(group, priority); /* cancels a less urgent job */
+	if (has_unbuilt)
+		raft_group_set_index_health(group, RAFT_INDEXING);
+	if (raft_tasks_take_added() || has_unbuilt)
+		raft_group_want_maintenance(group);
 }

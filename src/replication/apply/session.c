@@ -20,8 +20,10 @@
 #include "commands/async.h"
 #include "commands/prepare.h"
 #include "commands/sequence.h"
+#include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "replication/index_workers/index_workers.h"
+#include "server/group/workers.h"
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
@@ -73,6 +75,33 @@ raft_session_abort(void)
 	LWLockReleaseAll();
 	ConditionVariableCancelSleep();
 	raft_release_advisory_locks();
+}
+
+ErrorData *
+raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorData *failure)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ErrorData  *volatile error = NULL;
+
+	PG_TRY();
+	{
+		step(arg, failure);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		raft_session_abort();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	QueryCancelPending = false; /* a cancel that comes too late must not hit other work */
+	raft_worker_end_if_asked();
+	return error;
 }
 
 /* --- cleaning up after user-defined functions --- */

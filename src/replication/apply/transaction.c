@@ -16,12 +16,12 @@
 #include "postgres.h"
 
 #include "access/commit_ts.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/apply/alignment.h"
 #include "replication/apply/discard.h"
 #include "replication/apply/kinds.h"
-#include "replication/apply/tasks.h"
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
@@ -38,6 +38,7 @@
 #include "replication/writeset/sequences.h"
 #include "server/tables/applied.h"
 #include "server/tables/requests.h"
+#include "server/tables/task_rows.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
@@ -45,6 +46,25 @@
 
 /* After this many entries with DDL, forget_dropped_objects() empties the catalog caches. */
 #define DDL_PER_CACHE_RESET		256
+
+/*
+ * Stores the tasks of a RAFT_SEGMENT_MAINTENANCE in raft.maintenance.  Each consists of its kind
+ * (1 byte) and its object's OID (4 bytes).  Raises ERROR XX001 for an unknown kind.
+ */
+static void
+store_tasks(const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
+
+	while (in.cursor < in.len)
+	{
+		RaftTaskKind kind = pq_getmsgbyte(&in);
+
+		if (kind >= RAFT_TASK_KINDS)
+			raft_report_corrupted("an unknown kind of maintenance");
+		raft_task_add(kind, pq_getmsgint(&in, sizeof(Oid)), NULL);
+	}
+}
 
 /*
  * Counts an entry with DDL, and now and then empties the catalog caches.  SearchCatCacheMiss() keeps a
@@ -201,7 +221,7 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 			case RAFT_SEGMENT_OLD_TABLES:
 				break;
 			case RAFT_SEGMENT_MAINTENANCE:
-				raft_tasks_apply(segment.data, segment.size);
+				store_tasks(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:

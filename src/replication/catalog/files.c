@@ -16,7 +16,7 @@
  *
  * An index or a TOAST table with a new file keeps its old file on other nodes, unless its table
  * gets an empty file.  If the index of a user's table was rebuilt, other nodes rebuild theirs in the
- * background (apply/tasks.c).  But if it uses a function or text search object that users can
+ * background (maintenance/tasks.c).  But if it uses a function or text search object that users can
  * redefine, they give up its old file at once (must_rebuild()).
  *
  *-------------------------------------------------------------------------

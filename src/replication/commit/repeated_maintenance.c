@@ -4,7 +4,7 @@
  *	  Tracks the maintenance that the current transaction has done, so that the other nodes can
  *	  repeat it.
  *
- * Only the OIDs of the objects are sent (see apply/tasks.c).  So it does not matter where in the
+ * Only the OIDs of the objects are sent (see maintenance/tasks.c).  So it does not matter where in the
  * transaction's log entry they are, and a superfluous OID does no harm.  If a statement runs several
  * transactions, as VACUUM does, its last transaction sends all the OIDs.  Rebuilt indexes are
  * recognized by their new files instead (catalog/files.c), whichever statement has made these.
@@ -19,9 +19,9 @@
 #include "catalog/pg_inherits.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "replication/apply/tasks.h"
 #include "replication/catalog/entry.h"
 #include "replication/commit/fence.h"
+#include "replication/maintenance/tasks.h"
 #include "replication/order/order_shmem.h"
 #include "replication/writeset/segments.h"
 #include "util/catalog_rows.h"
@@ -31,7 +31,7 @@
 /* The encoded tasks of this transaction's statements, in TopTransactionContext; NULL if none. */
 static StringInfo tasks = NULL;
 
-/* Appends a task in the form that raft_tasks_apply() reads. */
+/* Appends a task in the form that store_tasks() in apply/transaction.c reads. */
 static void
 send_task(StringInfo out, RaftTaskKind kind, Oid object)
 {

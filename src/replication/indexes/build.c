@@ -7,7 +7,7 @@
  * created them.  But a long build must not hold up the applier, and its duration depends on the
  * index's expressions as much as on the table's size.  So the applier tries, and gives up when its
  * transaction has spent too much time on indexes.  The index is then "unbuilt" (see
- * unbuilt_indexes.c), and the maintenance worker (apply/builder.c) builds it later.  An index that
+ * unbuilt_indexes.c), and the maintenance worker (maintenance/builder.c) builds it later.  An index that
  * cannot be left unbuilt (raft_index_can_wait()) is always built at once.
  *
  * The snapshot worker has no such limit per transaction.  But if a table has rows, it leaves those

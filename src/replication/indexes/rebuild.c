@@ -75,7 +75,7 @@
 
 /*
  * A session gives up after this many attempts, since its transaction prevents VACUUM from removing rows.
- * The maintenance worker is canceled instead, and begins again later (apply/schedule.c).
+ * The maintenance worker is canceled instead, and begins again later (maintenance/schedule.c).
  */
 #define SESSION_ATTEMPTS	6
 

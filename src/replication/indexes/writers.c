@@ -7,7 +7,7 @@
  * has checked the rows.  But it may become the leader before the index is built, and then its
  * writers must wait.
  *
- * The maintenance worker (apply/builder.c) in turn waits for all who have locked the table for writing, as
+ * The maintenance worker (maintenance/builder.c) in turn waits for all who have locked the table for writing, as
  * CREATE INDEX CONCURRENTLY does.  But a writer keeps its lock while it waits here.  So it also takes the
  * lock of waiters_tag(), by which the worker knows not to wait for that writer.
  *

@@ -57,7 +57,7 @@ typedef enum RaftSegmentType
 	/* With wal_level = logical: the number of RAFT_ENTRY_PADDING before its commit (padding.h). */
 	RAFT_SEGMENT_PADDING = 'N',
 
-	/* What the transaction has vacuumed, analyzed or reindexed (apply/tasks.h). */
+	/* What the transaction has vacuumed, analyzed or reindexed (maintenance/tasks.h). */
 	RAFT_SEGMENT_MAINTENANCE = 'T',
 
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* changes of large objects (large_objects.h) */

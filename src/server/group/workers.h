@@ -112,7 +112,7 @@ extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* in replication/snapsho
 extern PGDLLEXPORT void raft_adopter_main(Datum arg);	/* in replication/adoption */
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
 extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* in replication/apply */
-extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* in replication/apply */
+extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* in replication/maintenance */
 extern PGDLLEXPORT void raft_starter_main(Datum arg);	/* in membership */
 extern PGDLLEXPORT void raft_reconciler_main(Datum arg);	/* in membership */
 extern PGDLLEXPORT void raft_dropper_main(Datum arg);	/* in membership */

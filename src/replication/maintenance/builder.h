@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_APPLY_BUILDER_H
-#define RAFT_APPLY_BUILDER_H
+#ifndef RAFT_MAINTENANCE_BUILDER_H
+#define RAFT_MAINTENANCE_BUILDER_H
 
 #include "server/group/group.h"
 
@@ -20,4 +20,4 @@
  */
 extern long raft_builder_run(RaftGroup *group);
 
-#endif							/* RAFT_APPLY_BUILDER_H */
+#endif							/* RAFT_MAINTENANCE_BUILDER_H */

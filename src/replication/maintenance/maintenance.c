@@ -7,7 +7,8 @@
  * One process does all that, because it needs the same lock on a table, and because that takes only one of
  * max_worker_processes.  It also truncates the Raft log's file (server/log/size.c), which is all that it
  * does on a witness.  After pg_upgrade, the leader's maintenance worker gives all members the leader's OIDs
- * (alignment.c).  It also finishes a two-phase commit whose session has failed (roles/cross_group.c).
+ * (apply/alignment.c).  It also finishes a two-phase commit whose session has failed
+ * (roles/cross_group.c).
  *
  * The launcher starts the worker on request, and the worker exits when it has nothing left to do.
  *
@@ -15,16 +16,17 @@
  */
 #include "raft_pg.h"
 
+#include "access/xact.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "replication/apply/alignment.h"
 #include "replication/apply/apply.h"
-#include "replication/apply/builder.h"
-#include "replication/apply/schedule.h"
-#include "replication/apply/tasks.h"
+#include "replication/catalog/upgrade.h"
 #include "replication/indexes/function_settings.h"
-#include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
+#include "replication/maintenance/builder.h"
+#include "replication/maintenance/schedule.h"
+#include "replication/maintenance/tasks.h"
+#include "replication/order/order_shmem.h"
 #include "replication/roles/cross_group.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
@@ -37,46 +39,36 @@
 /* Milliseconds between attempts to learn the outcome of a prepared change. */
 #define SETTLE_RETRY_MS		1000
 
-void
-raft_maintenance_request(RaftGroup *group)
+/* Waits until the write fence is lifted, or this node is no longer the leader. */
+static void
+await_fence(RaftGroup *group)
 {
-	bool		has_constraint;
-	bool		has_unbuilt = raft_unbuilt_take_added(&has_constraint);
-	RaftMaintaining priority = has_constraint ? RAFT_MAINTAINING_CONSTRAINT : RAFT_MAINTAINING_INDEX;
-
-	if (has_unbuilt && raft_group_new_builds(group) < priority)
-		raft_group_set_new_builds(group, priority); /* cancels a less urgent job (schedule.c) */
-	if (has_unbuilt)
-		raft_group_set_index_health(group, RAFT_INDEXING);
-	if (raft_tasks_take_added() || has_unbuilt)
-		raft_group_want_maintenance(group);
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while (raft_group_role(group) == RAFT_LEADER && raft_order_fence(group) == RAFT_FENCE_RAISED)
+		ConditionVariableSleep(&group->state_cv, raft_wait_event("RaftCommitFence"));
+	ConditionVariableCancelSleep();
 }
 
-ErrorData *
-raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorData *failure)
+/*
+ * Commits the entry that gives all members this leader's OIDs after pg_upgrade, if such an
+ * "alignment" is due.
+ *
+ * The commit fails if the write fence was raised after the transaction got its xid, which covers every case
+ * in which the applier may have changed the catalogs in the meantime.  An error ends the maintenance
+ * worker, and the launcher starts it again.
+ */
+static void
+run_alignment(RaftGroup *group)
 {
 	MemoryContext context = CurrentMemoryContext;
-	ErrorData  *volatile error = NULL;
 
-	PG_TRY();
-	{
-		step(arg, failure);
-	}
-	PG_CATCH();
-	{
-		raft_worker_end_if_asked();
-		HOLD_INTERRUPTS();
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		raft_session_abort();
-		RESUME_INTERRUPTS();
-	}
-	PG_END_TRY();
+	StartTransactionCommand();
+	if (raft_alignment_is_due(group))
+		await_fence(group);
+	if (raft_alignment_begin(group))
+		ereport(LOG, (errmsg("giving all members the OIDs of this node, after pg_upgrade")));
+	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
-	QueryCancelPending = false; /* a cancel that comes too late must not hit other work */
-	raft_worker_end_if_asked();
-	return error;
 }
 
 /*
@@ -115,7 +107,7 @@ do_maintenance(RaftGroup *group)
 	unsettled = raft_maintenance_attempt(settle_prepared, NULL, NULL);
 	if (unsettled != NULL && raft_log_throttle_due(&throttle, unsettled->message))
 		ereport(WARNING, (errmsg("could not finish a prepared change: %s", unsettled->message)));
-	raft_alignment_run(group);
+	run_alignment(group);
 	for_tasks = raft_tasks_run(group);
 	for_builds = raft_builder_run(group);
 	if (unsettled != NULL)

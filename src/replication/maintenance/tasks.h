@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_APPLY_TASKS_H
-#define RAFT_APPLY_TASKS_H
+#ifndef RAFT_MAINTENANCE_TASKS_H
+#define RAFT_MAINTENANCE_TASKS_H
 
 #include "raft_pg.h"
 
@@ -22,16 +22,10 @@
 extern bool raft_task_applies_to(RaftTaskKind kind, const FormData_pg_class *relation);
 
 /*
- * Stores the tasks of a RAFT_SEGMENT_MAINTENANCE in raft.maintenance.  Each consists of its kind
- * (1 byte) and its object's OID (4 bytes).  Raises ERROR XX001 for an unknown kind.
- */
-extern void raft_tasks_apply(const char *data, Size size);
-
-/*
  * Tries once to do the tasks of raft.maintenance that are due, and builds any unbuilt indexes before
  * each.  Returns the number of milliseconds after which to call this again, or -1 if it found no
  * task.  Errors of a task are caught.  Called by the maintenance worker, outside a transaction.
  */
 extern long raft_tasks_run(RaftGroup *group);
 
-#endif							/* RAFT_APPLY_TASKS_H */
+#endif							/* RAFT_MAINTENANCE_TASKS_H */

@@ -15,7 +15,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/apply/tasks.h"
+#include "replication/maintenance/tasks.h"
 
 #include "access/htup_details.h"
 #include "access/relation.h"
@@ -27,17 +27,15 @@
 #include "commands/collationcmds.h"
 #include "commands/dbcommands.h"
 #include "commands/vacuum.h"
-#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "pgstat.h"
-#include "replication/apply/builder.h"
-#include "replication/apply/schedule.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/rebuild.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
-#include "replication/writeset/decode.h"
+#include "replication/maintenance/builder.h"
+#include "replication/maintenance/schedule.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
 #include "util/catalog_rows.h"
@@ -84,21 +82,6 @@ raft_task_applies_to(RaftTaskKind kind, const FormData_pg_class *relation)
 		(relation->relkind == RELKIND_RELATION || relation->relkind == RELKIND_PARTITIONED_TABLE ||
 		 relation->relkind == RELKIND_MATVIEW || relation->relkind == RELKIND_FOREIGN_TABLE) &&
 		relation->relnamespace != get_namespace_oid(RAFT_SCHEMA, true);
-}
-
-void
-raft_tasks_apply(const char *data, Size size)
-{
-	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
-
-	while (in.cursor < in.len)
-	{
-		RaftTaskKind kind = pq_getmsgbyte(&in);
-
-		if (kind >= RAFT_TASK_KINDS)
-			raft_report_corrupted("an unknown kind of maintenance");
-		raft_task_add(kind, pq_getmsgint(&in, sizeof(Oid)), NULL);
-	}
 }
 
 /*

@@ -17,7 +17,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/apply/schedule.h"
+#include "replication/maintenance/schedule.h"
 
 #include "miscadmin.h"
 #include "replication/apply/apply.h"

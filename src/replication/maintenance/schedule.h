@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_APPLY_SCHEDULE_H
-#define RAFT_APPLY_SCHEDULE_H
+#ifndef RAFT_MAINTENANCE_SCHEDULE_H
+#define RAFT_MAINTENANCE_SCHEDULE_H
 
 #include "replication/apply/apply.h"
 
@@ -38,4 +38,4 @@ raft_shorter_timeout(long a, long b)
 /* Forgets which builds are waiting.  Call this just before looking for the unbuilt indexes. */
 extern void raft_jobs_reset_waiting(RaftGroup *group);
 
-#endif							/* RAFT_APPLY_SCHEDULE_H */
+#endif							/* RAFT_MAINTENANCE_SCHEDULE_H */

@@ -23,7 +23,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/apply/builder.h"
+#include "replication/maintenance/builder.h"
 
 #include "access/genam.h"
 #include "access/table.h"
@@ -33,10 +33,10 @@
 #include "commands/progress.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "replication/apply/schedule.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/writers.h"
+#include "replication/maintenance/schedule.h"
 #include "server/group/workers.h"
 #include "server/tables/index_rows.h"
 #include "storage/bufmgr.h"

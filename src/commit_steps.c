@@ -28,7 +28,7 @@
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/writeset/uncaptured_writes.h"
-#include "server/group/startstop.h"
+#include "server/instance/startstop.h"
 #include "server/net/peer.h"
 #include "server/tables/node.h"
 #include "server/tables/old_rows.h"

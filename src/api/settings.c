@@ -15,7 +15,7 @@
 #include "miscadmin.h"
 #include "replication/apply/server_settings.h"
 #include "replication/commit/fence.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "session/preconditions.h"
 #include "utils/formatting.h"
 #include "utils/guc.h"

@@ -18,7 +18,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "server/group/history.h"
-#include "server/group/priority.h"
+#include "server/instance/priority.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"

@@ -18,7 +18,7 @@
 #include "replication/ddl/local_statements.h"
 #include "replication/roles/cross_group.h"
 #include "replication/roles/roles.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/tables/table.h"
 #include "session/preconditions.h"
 #include "status/status.h"

@@ -29,7 +29,7 @@
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/order/applied_index.h"
-#include "server/group/startstop.h"
+#include "server/instance/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "util/assert.h"

@@ -23,14 +23,14 @@
 #include "replication/apply/kinds.h"
 #include "replication/catalog/subscription_hooks.h"
 #include "replication/order/twophase_hooks.h"
-#include "server/group/database_label.h"
-#include "server/group/node_label.h"
-#include "server/group/startstop.h"
+#include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
+#include "server/instance/startstop.h"
 #include "server/net/proof.h"
 #include "server/proposal/read.h"
 #include "server/tables/role_keys.h"
-#include "session/termination.h"
 #include "session/preconditions.h"
+#include "session/termination.h"
 #include "util/catalog_rows.h"
 
 /*

@@ -12,10 +12,10 @@
 #include "postgres.h"
 
 #include "membership/membership.h"
-#include "membership/remote.h"
 #include "membership/node_status.h"
+#include "membership/remote.h"
 #include "miscadmin.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/tables/preexisting_data.h"
 #include "utils/timestamp.h"
 #include "worker/initial_members.h"

@@ -16,7 +16,7 @@
 #include "provisioning/provisioning.h"
 #include "replication/commit/fence.h"
 #include "replication/ddl/role_statements.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"

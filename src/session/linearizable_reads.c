@@ -32,7 +32,7 @@
 #include "replication/apply/blockers.h"
 #include "replication/order/apply_state.h"
 #include "server/group/group.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/proposal/read.h"
 #include "server/tables/applied.h"
 #include "server/tables/node.h"

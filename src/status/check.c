@@ -12,8 +12,8 @@
 #include "membership/ask_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
-#include "server/group/database_label.h"
-#include "server/group/node_label.h"
+#include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
 #include "status/findings.h"
 #include "utils/lsyscache.h"
 

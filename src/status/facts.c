@@ -24,7 +24,7 @@
 #include "membership/members.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
-#include "server/group/database_label.h"
+#include "server/instance/database_label.h"
 #include "server/net/peer.h"
 #include "status/findings.h"
 #include "storage/fd.h"

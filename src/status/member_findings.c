@@ -15,7 +15,7 @@
 #include "membership/membership.h"
 #include "membership/node_status.h"
 #include "miscadmin.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/net/link.h"
 #include "server/net/refusals.h"
 #include "status/findings.h"

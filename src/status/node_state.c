@@ -19,7 +19,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/health.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/log/log.h"
 #include "server/proposal/outcome.h"
 #include "status/status.h"

@@ -22,6 +22,7 @@
 #include "raft/wire/confchange.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
+#include "server/instance/launcher.h"
 #include "util/injection_point.h"
 #include "worker/node.h"
 

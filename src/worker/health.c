@@ -14,9 +14,9 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
 #include "server/group/health.h"
-#include "server/group/priority.h"
 #include "server/group/server_log.h"
 #include "server/group/workers.h"
+#include "server/instance/priority.h"
 #include "worker/node.h"
 
 /*

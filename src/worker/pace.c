@@ -28,7 +28,7 @@
 #include "raft_pg.h"
 
 #include "replication/order/order_shmem.h"
-#include "server/group/priority.h"
+#include "server/instance/priority.h"
 #include "server/proposal/read.h"
 #include "worker/node.h"
 

@@ -7,7 +7,7 @@
  * planned transfers drain the clients first (server/group/drain.c).  An unhealthy leader does not wait for that:
  * the core transfers the leadership by itself.
  *
- * The groups of a server move together.  The main group (server/group/priority.c) chooses the server,
+ * The groups of a server move together.  The main group (server/instance/priority.c) chooses the server,
  * and each leader publishes its RaftReadiness to go there:
  *
  *		main group								each other group
@@ -27,9 +27,9 @@
 
 #include "miscadmin.h"
 #include "server/group/control.h"
-#include "server/group/priority.h"
 #include "server/group/server_log.h"
 #include "server/group/shared.h"
+#include "server/instance/priority.h"
 #include "server/net/inbox.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"

@@ -36,7 +36,7 @@
 #include "replication/slot.h"
 #include "replication/walreceiver.h"
 #include "replication/writeset/events.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"

@@ -23,7 +23,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/logicallauncher.h"
 #include "replication/origin.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/log/log.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"

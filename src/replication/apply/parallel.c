@@ -27,6 +27,7 @@
 #include "replication/order/pressure.h"
 #include "replication/writeset/events.h"
 #include "server/group/workers.h"
+#include "server/instance/launcher.h"
 #include "storage/ipc.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"

@@ -21,7 +21,7 @@
 #include "replication/commit/fence.h"
 #include "replication/order/apply_state.h"
 #include "replication/roles/cross_group.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/proposal/outcome.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"

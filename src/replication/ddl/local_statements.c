@@ -17,7 +17,7 @@
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/libraries.h"
 #include "server/group/group.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/guc.h"

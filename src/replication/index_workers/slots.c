@@ -16,6 +16,7 @@
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "server/group/workers.h"
+#include "server/instance/launcher.h"
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 

@@ -23,7 +23,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
-#include "server/group/database_label.h"
+#include "server/instance/database_label.h"
 #include "server/tables/role_keys.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"

@@ -26,7 +26,7 @@
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "server/group/group.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"

@@ -32,7 +32,7 @@
 #include "replication/roles/cross_group.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/store.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
 #include "storage/lmgr.h"

@@ -10,7 +10,6 @@
 #include <signal.h>
 
 #include "miscadmin.h"
-#include "server/group/database_label.h"
 #include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
@@ -300,4 +299,28 @@ raft_group_dismiss_snapshot_worker(RaftGroup *group)
 	pid = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
 	if (pid != 0)
 		kill(pid, SIGTERM);
+}
+
+void
+raft_launcher_wake(void)
+{
+	Latch	   *latch;
+
+	SpinLockAcquire(&raft_shared->launcher_mutex);
+	latch = raft_shared->launcher_latch;
+	raft_shared->launcher_woken = true;
+	SpinLockRelease(&raft_shared->launcher_mutex);
+
+	if (latch != NULL)
+		SetLatch(latch);
+}
+
+void
+raft_reconciler_wake(void)
+{
+	for (int i = 0; raft_shared != NULL && i < raft_shared->n_groups; i++)
+	{
+		raft_shared->must_reconcile = true;
+		raft_group_wake(&raft_shared->groups[i], RAFT_WORKER_RECONCILER);
+	}
 }

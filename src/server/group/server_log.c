@@ -20,8 +20,6 @@
 
 #include "common/hashfn.h"
 #include "miscadmin.h"
-#include "server/group/database_label.h"
-#include "server/group/priority.h"
 #include "server/group/shared.h"
 #include "utils/timestamp.h"
 

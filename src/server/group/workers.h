@@ -12,45 +12,11 @@
 
 #include "postmaster/bgworker.h"
 
-/*
- * A function that the launcher calls whenever it wakes up.  It returns the time by which it wants to be
- * called again; 0 = no deadline.
- */
-typedef RaftTime (*RaftGroupWatch) (void);
-
-/*
- * Registers the launcher as a background worker.  Called from _PG_init().  The launcher will call
- * "watch" whenever it wakes up.
- */
-extern void raft_launcher_register(RaftGroupWatch watch);
-
-/*
- * Starts a worker of the group, with "extra" in bgw_extra.  The postmaster sets our latch when the
- * worker starts and exits.  Returns its handle in TopMemoryContext, or NULL if no background worker
- * slot is free.
- */
-extern BackgroundWorkerHandle *raft_worker_start(RaftGroup *group, RaftWorkerKind kind,
-												 uint64 extra);
-
-/*
- * Like raft_worker_start(), for a worker of any type.  "function" is its entry point, which gets
- * "database" as its argument.  "connects" says that the worker needs a database connection.
- */
-extern BackgroundWorkerHandle *raft_worker_launch(const char *type, const char *function,
-												  const char *database_name, Oid database,
-												  bool connects, const void *extra, Size extra_size);
-
-/*
- * Launches a starter worker for a database, or with InvalidOid one that creates a database of this name.  Returns
- * NULL if no worker slot is free.
- */
-extern BackgroundWorkerHandle *raft_starter_launch(const char *name, Oid database);
-
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
 
-/* Makes the launcher run the starter workers again, as it does after a reload. */
-extern void raft_starter_request(void);
+/* Makes the reconciler worker, if there is one, look at all databases again. Never fails. */
+extern void raft_reconciler_wake(void);
 
 /* Flags for raft_worker_run(). */
 #define RAFT_RUN_RESTARTS			0x01	/* after SIGTERM, exit with code 1 instead of 0 */

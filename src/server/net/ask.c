@@ -21,9 +21,9 @@
 
 #include "access/xact.h"
 #include "miscadmin.h"
-#include "server/group/database_label.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
+#include "server/instance/database_label.h"
 #include "server/net/ask.h"
 #include "server/net/link.h"
 #include "server/net/proof.h"

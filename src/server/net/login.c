@@ -24,9 +24,9 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "replication/walsender.h"
-#include "server/group/database_label.h"
-#include "server/group/priority.h"
 #include "server/group/shared.h"
+#include "server/instance/database_label.h"
+#include "server/instance/priority.h"
 #include "server/net/link.h"
 #include "server/net/peer.h"
 #include "server/net/proof.h"
@@ -187,7 +187,7 @@ await_unlocked(const Port *port)
 	{
 		/*
 		 * This lock is no reason to move the leaders of the server's other groups (see
-		 * cannot_lead() in group/priority.c), so say for how long it explains missing streams.
+		 * cannot_lead() in instance/priority.c), so say for how long it explains missing streams.
 		 * Allow for this attempt, the member's pause before the next one, and an election.
 		 */
 		if (raft_group_role(raft_main_group(group)) == RAFT_LEADER)

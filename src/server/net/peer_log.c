@@ -33,7 +33,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "datatype/timestamp.h"
 #include "miscadmin.h"
-#include "server/group/node_label.h"
+#include "server/instance/node_label.h"
 #include "server/net/peer.h"
 #include "server/net/peer_log.h"
 #include "server/tables/peers.h"

@@ -16,7 +16,7 @@
 #include "raft_pg.h"
 
 #include "server/group/control.h"
-#include "server/group/priority.h"
+#include "server/instance/priority.h"
 #include "server/net/inbox.h"
 #include "server/net/shutdown.h"
 #include "storage/fd.h"

@@ -34,11 +34,11 @@
  */
 #undef ENABLE_GSS
 
-#include "server/group/database_label.h"
-#include "server/group/node_label.h"
 #include "server/group/server_log.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
+#include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
 #include "server/net/peer.h"
 #include "server/net/refusals.h"
 #include "server/net/shutdown.h"

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_GROUP_STARTSTOP_H
-#define RAFT_GROUP_STARTSTOP_H
+#ifndef RAFT_INSTANCE_STARTSTOP_H
+#define RAFT_INSTANCE_STARTSTOP_H
 
 #include "raft_pg.h"
 #include "access/xact.h"
@@ -72,4 +72,4 @@ extern void raft_startstop_object_dropped(Oid class_id, Oid object_id);
 /* Makes the launcher read the databases' labels again when the current transaction commits. */
 extern void raft_startstop_note_label(void);
 
-#endif							/* RAFT_GROUP_STARTSTOP_H */
+#endif							/* RAFT_INSTANCE_STARTSTOP_H */

@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
+#include "server/instance/launcher.h"
 #include "util/catalog_rows.h"
 #include "util/log_throttle.h"
 #include "utils/timestamp.h"

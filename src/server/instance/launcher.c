@@ -25,11 +25,13 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
-#include "server/group/database_label.h"
-#include "server/group/node_label.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
+#include "server/instance/database_label.h"
+#include "server/instance/launcher.h"
+#include "server/instance/node_label.h"
+#include "server/instance/priority.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/procsignal.h"
@@ -182,20 +184,6 @@ raft_launcher_register(RaftGroupWatch watch)
 	strlcpy(worker.bgw_library_name, LIBRARY_NAME, sizeof(worker.bgw_library_name));
 	strlcpy(worker.bgw_function_name, "raft_launcher_main", sizeof(worker.bgw_function_name));
 	RegisterBackgroundWorker(&worker);
-}
-
-void
-raft_launcher_wake(void)
-{
-	Latch	   *latch;
-
-	SpinLockAcquire(&raft_shared->launcher_mutex);
-	latch = raft_shared->launcher_latch;
-	raft_shared->launcher_woken = true;
-	SpinLockRelease(&raft_shared->launcher_mutex);
-
-	if (latch != NULL)
-		SetLatch(latch);
 }
 
 /* Exit callback: gives up the reserved worker slots, and records that the server did not crash. */

@@ -11,12 +11,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/group/database_label.h"
+#include "server/instance/database_label.h"
 
 #include "catalog/pg_database.h"
 #include "commands/seclabel.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
+#include "server/group/workers.h"
 #include "storage/lock.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
@@ -177,16 +178,6 @@ raft_server_group(void)
 	if (!raft_replicates_server())
 		return NULL;
 	return raft_group_find(raft_find_database(RAFT_MAIN_DATABASE));
-}
-
-void
-raft_reconciler_wake(void)
-{
-	for (int i = 0; raft_shared != NULL && i < raft_shared->n_groups; i++)
-	{
-		raft_shared->must_reconcile = true;
-		raft_group_wake(&raft_shared->groups[i], RAFT_WORKER_RECONCILER);
-	}
 }
 
 /*

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_GROUP_PRIORITY_H
-#define RAFT_GROUP_PRIORITY_H
+#ifndef RAFT_INSTANCE_PRIORITY_H
+#define RAFT_INSTANCE_PRIORITY_H
 
 #include "server/group/group.h"
 
@@ -43,14 +43,14 @@ extern int	raft_configured_priority(uint64 priority);
 /* Returns true if a priority says that a server cannot lead all its groups, or not at once. */
 extern bool raft_priority_is_avoided(uint64 priority);
 
-/*
- * Returns the group whose leader the server's other groups follow.  It may be "group" itself.
- * Unlike raft_server_group(), this reads no catalog, and considers only groups that are running.
- */
-extern RaftGroup *raft_main_group(RaftGroup *group);
-
 /* Returns the heartbeat interval of an idle group, in microseconds.  It grows with the number of groups. */
 extern RaftTime raft_idle_heartbeat_interval(void);
+
+/*
+ * For the launcher: copies into RaftShared what the databases' security labels say: which group
+ * replicates the roles, and whether a node is stopped.  Needs a transaction.
+ */
+extern void raft_labels_publish(void);
 
 /* --- switchover.c describes these functions --- */
 
@@ -62,4 +62,4 @@ extern RaftReadiness raft_others_readiness(RaftGroup *group, uint64 server, bool
 										   RaftGroup **least_ready);
 extern RaftGroup *raft_group_to_transfer(RaftGroup *group, RaftNodeId *successor);
 
-#endif							/* RAFT_GROUP_PRIORITY_H */
+#endif							/* RAFT_INSTANCE_PRIORITY_H */

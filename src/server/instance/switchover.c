@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/group/priority.h"
+#include "server/instance/priority.h"
 
 #include "server/group/shared.h"
 #include "server/group/status.h"

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_GROUP_DATABASE_LABEL_H
-#define RAFT_GROUP_DATABASE_LABEL_H
+#ifndef RAFT_INSTANCE_DATABASE_LABEL_H
+#define RAFT_INSTANCE_DATABASE_LABEL_H
 
 #include "server/group/group.h"
 
@@ -106,7 +106,4 @@ extern bool raft_database_is_reconciled(RaftGroup *main_group, const char *name)
 /* Returns the group of the main database if raft_pg.databases is '*' and it has one, else NULL. */
 extern RaftGroup *raft_server_group(void);
 
-/* Makes the reconciler worker, if there is one, look at all databases again. Never fails. */
-extern void raft_reconciler_wake(void);
-
-#endif							/* RAFT_GROUP_DATABASE_LABEL_H */
+#endif							/* RAFT_INSTANCE_DATABASE_LABEL_H */

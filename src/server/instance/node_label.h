@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_GROUP_NODE_LABEL_H
-#define RAFT_GROUP_NODE_LABEL_H
+#ifndef RAFT_INSTANCE_NODE_LABEL_H
+#define RAFT_INSTANCE_NODE_LABEL_H
 
 #include "raft_pg.h"
 #include "nodes/nodes.h"
@@ -133,4 +133,4 @@ extern void raft_node_label_note_statement(const Node *statement);
  */
 extern void raft_autostart_scan(void);
 
-#endif							/* RAFT_GROUP_NODE_LABEL_H */
+#endif							/* RAFT_INSTANCE_NODE_LABEL_H */

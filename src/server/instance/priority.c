@@ -18,13 +18,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/group/priority.h"
+#include "server/instance/priority.h"
 
 #include "catalog/pg_database.h"
-#include "server/group/database_label.h"
-#include "server/group/node_label.h"
 #include "server/group/shared.h"
 #include "server/group/status.h"
+#include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
 #include "util/catalog_rows.h"
 #include "utils/snapmgr.h"
 
@@ -80,43 +80,6 @@ raft_labels_publish(void)
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	raft_choose_main_group();
 	LWLockRelease(raft_shared->lock);
-}
-
-/*
- * Returns true if group a rather than b should be the main group: the one whose leader's server the
- * other groups prefer as their leader.  The main group is the one that replicates the server's
- * roles.  If neither does, it is the one with the lowest group id, on which all servers agree.
- */
-static bool
-precedes_as_main(RaftGroup *a, RaftGroup *b)
-{
-	Oid			governing = raft_shared->roles_database;
-
-	if (a->database == governing || b->database == governing)
-		return a->database == governing;
-	return memcmp(a->group_id, b->group_id, RAFT_GROUP_ID_BYTES) < 0;
-}
-
-void
-raft_choose_main_group(void)
-{
-	RaftGroup  *first = NULL;
-
-	Assert(LWLockHeldByMeInMode(raft_shared->lock, LW_EXCLUSIVE));
-	foreach_group(group)
-	{
-		if (group->state == RAFT_GROUP_RUNNING && (first == NULL || precedes_as_main(group, first)))
-			first = group;
-	}
-	raft_shared->main_group = first;
-}
-
-RaftGroup *
-raft_main_group(RaftGroup *group)
-{
-	RaftGroup  *first = raft_shared->main_group;
-
-	return first != NULL && precedes_as_main(first, group) ? first : group;
 }
 
 /* Returns true if this server's node of the group is in touch with a majority, or with a leader. */

@@ -108,6 +108,7 @@ missing_packages()
         perl -MJSON::XS -e 1 2>/dev/null || echo "libjson-xs-perl: Perl's JSON::XS"
         command -v ccache >/dev/null || echo 'ccache: the program ccache'
         command -v patch >/dev/null || echo 'patch: the program patch'
+        [ ! -e "$top/.git" ] || command -v git >/dev/null || echo 'git: the program git'
         command -v openssl >/dev/null || echo 'openssl: the program openssl'
         command -v pgbackrest >/dev/null || echo 'pgbackrest: pgBackRest'
         command -v barman >/dev/null || echo 'barman: Barman'
@@ -384,6 +385,7 @@ prepare_commit()
     shift 2
 
     commit_bin=$root${bin#"$work/server"}
+    rm -rf "$root" "$tree"
     cp -al "$work/server" "$root" &&
         rm "$("$commit_bin/pg_config" --sharedir)"/extension/raft_pg[.-]* &&
         as_user mkdir "$tree" &&
@@ -391,6 +393,17 @@ prepare_commit()
         as_user CCACHE_DEPEND=1 make -s -C "$tree" -j "$(nproc)" PG_CONFIG="$pg_config" "$@" all \
             </dev/null &&
         as_user make -s -C "$tree" PG_CONFIG="$commit_bin/pg_config" "$@" install </dev/null
+}
+
+# Builds and installs the last release in $work/release, if the history has it; then sets
+# "released_bin" to its programs.  It runs only for seconds, so it is not worth optimizing.
+prepare_release()
+{
+    local commit commit_bin COVERAGE= WITHOUT_LTO=1
+
+    commit=$(<"$top/test/released/commit")
+    has_commit "$commit" || return 0
+    prepare_commit "$commit" release 'COPT=-O0 -g1 -MD' && released_bin=$commit_bin
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

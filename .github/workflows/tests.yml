@@ -93,8 +93,11 @@ jobs:
     container: { image: 'debian:12', options: '--init --tmpfs /dev/shm:rw,exec,size=8g' }
     timeout-minutes: 90
     steps:
+      - run: sh -c "$BOOTSTRAP git ca-certificates"
       - uses: actions/checkout@v4
-      - run: sh -c "$BOOTSTRAP"
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
       - run: make check-versions PG_VERSIONS=${{ matrix.version }} ASSERTIONS=${{ matrix.assertions }}
       - name: Keep the logs
         if: failure()

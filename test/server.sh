@@ -16,6 +16,9 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # (CCACHE_DEPEND); reuse_objects reads these lists too.
 copt="COPT=-Werror -g1 -MD ${COPT:-}"
 
+# Where the servers' user finds programs.  It may be unable to read what is in the caller's PATH.
+system_path=/usr/local/bin:/usr/bin:/bin
+
 die()
 {
     printf '%s: %s\n' "${0##*/}" "$*" >&2
@@ -82,8 +85,22 @@ has_header()
         gcc $("$PG_CONFIG" --cppflags) -E -x c - <<<"#include <$1>" >/dev/null 2>&1
 }
 
-# missing_packages [tests]: prints a line for each thing that is missing, with Debian's packages for
-# it, a colon, and what it is.
+# Reads names, and prints the newest clang-tidy-N among them.  Those before 19 know too little of C23.
+newest_clang_tidy()
+{
+    grep -xE 'clang-tidy-(19|[2-9][0-9])' | sort | tail -n 1 | grep .
+}
+
+# Prints the name of the clang-tidy to use; fails if none is installed.
+find_clang_tidy()
+{
+    PATH=$system_path compgen -c clang-tidy- | newest_clang_tidy ||
+        { PATH=$system_path clang-tidy --version 2>/dev/null | grep -qE 'version (19|[2-9][0-9])' &&
+            echo clang-tidy; }
+}
+
+# missing_packages [tests [analyzers]]: prints a line for each thing that is missing, with Debian's
+# packages for it, a colon, and what it is.
 missing_packages()
 {
     local version
@@ -112,8 +129,19 @@ missing_packages()
         command -v openssl >/dev/null || echo 'openssl: the program openssl'
         command -v pgbackrest >/dev/null || echo 'pgbackrest: pgBackRest'
         command -v barman >/dev/null || echo 'barman: Barman'
-        PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
+        PATH=$system_path python3 -c 'import psycopg' 2>/dev/null ||
             echo 'python3-psycopg: Python 3, with psycopg 3'
+    fi
+    if [ "${2:-}" = analyzers ]; then
+        version=$(find_clang_tidy) || {
+            version=$(apt-cache pkgnames clang-tidy- 2>/dev/null | newest_clang_tidy)
+            echo "${version:-clang-tidy-19}: clang-tidy 19 or later"
+        }
+        PATH=$system_path command -v shellcheck >/dev/null || echo 'shellcheck: ShellCheck'
+        PATH=$system_path command -v perlcritic >/dev/null || echo 'libperl-critic-perl: perlcritic'
+        PATH=$system_path python3 -c 'import ensurepip' 2>/dev/null ||
+            echo "python3-venv: Python's module venv, to install ruff and mypy"
+        command -v npm >/dev/null || echo 'npm: npm, to install Biome'
     fi
     if [ "$(id -u)" = 0 ]; then
         command -v setpriv >/dev/null || echo 'util-linux: the program setpriv'
@@ -136,7 +164,7 @@ $(sed 's/^\([^:]*\): \(.*\)/    \2; Debian has it in \1/' <<<"$1")"
     sudo apt-get install --no-install-recommends $(package_names "$1")"
 }
 
-# need_packages [tests]: installs missing packages if that is possible.
+# need_packages [tests [analyzers]]: installs missing packages if that is possible.
 need_packages()
 {
     local missing conf=/etc/postgresql-common/createcluster.d/raft_pg-no-cluster.conf
@@ -208,6 +236,36 @@ make_venv()
     "$python" -m venv --clear "$1"
 }
 
+# Installs the analyzers that come from PyPI and npm, unless an earlier run has left these versions.
+# Sets "analyzers_bin" to their programs.  This needs no privileges, but the caller's configuration
+# of pip and npm.
+install_analyzers()
+{
+    local pins=$top/test/analyzers store root
+
+    store=${TMPDIR:-/tmp}/raft_pg-analyzers.$(id -un)
+    root=$store/$(cat "$pins/requirements.txt" "$pins/package.json" | cksum | cut -d ' ' -f 1)
+    analyzers_bin=$root/bin
+    mkdir -m 755 "$store" 2>/dev/null
+    if [ "$(stat -c '%u %a %F' "$store")" != "$(id -u) 755 directory" ]; then
+        echo "$store is not safe from other users: remove it"
+        return 1
+    fi
+    (
+        umask 022
+        flock 9
+        # The link is made last, so it shows that the installation is complete.
+        [ ! -x "$root/bin/biome" ] || exit 0
+        PATH=$system_path python3 -m venv --clear "$root" &&
+            "$root/bin/pip" install --quiet --no-cache-dir --disable-pip-version-check \
+                --only-binary :all: --requirement "$pins/requirements.txt" &&
+            cp "$pins/package.json" "$root" &&
+            npm install --prefix "$root" --cache "$work/npm" --include=dev --ignore-scripts \
+                --no-audit --no-fund --no-update-notifier &&
+            ln -s "$root"/node_modules/@biomejs/cli-linux-*64/biome "$root/bin/biome"
+    ) 9<"$store" </dev/null
+}
+
 # PostgreSQL refuses to run as root.  In that case run it as postgres, or as nobody if there is no
 # such user.
 choose_user()
@@ -223,7 +281,7 @@ choose_user()
 # as_user command...: runs a command without root privileges and without the caller's environment.
 as_user()
 {
-    local drop=() path=${bin:-}:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin cache=()
+    local drop=() path=${bin:-}:$system_path:/usr/sbin:/sbin cache=()
 
     if [ -n "$server_user" ]; then
         drop=(setpriv "--reuid=$server_user" "--regid=$(id -g "$server_user")" --clear-groups)

@@ -122,6 +122,18 @@ jobs:
       - run: sh -c "$BOOTSTRAP gcc libc6-dev perl postgresql-server-dev-15"
       - run: make indent CHECK=1 PG_SOURCE=postgres
 
+  # "make check" includes this stage, but reports it only at its end.
+  analyzers:
+    name: clang-tidy, ShellCheck, perlcritic, ruff, mypy and Biome
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-latest
+    container: debian:13
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: sh -c "$BOOTSTRAP"
+      - run: make check ONLY=analyzers
+
   packages:
     name: make ${{ matrix.goal }}
     if: github.event_name != 'schedule'

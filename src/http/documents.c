@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * documents.c
- *	  Turns raft_cluster, raft_history and raft_check() into JSON and metrics, in an inspector.
+ *	  Turns raft_cluster, raft_history and raft_check() into JSON and metrics, in a call worker.
  *
  * Anybody can read these documents without a login.  So this file decides what may leave the server: names of
  * servers, databases and slots, numbers, and texts that are constants of this library.  We leave out each
@@ -180,7 +180,7 @@ takeover_metrics(const RaftCluster *cluster)
 }
 
 void
-raft_http_describe_cluster(RaftAnswer *answer, const char *unused)
+raft_http_describe_cluster(RaftAnswer *answer, void *unused)
 {
 	RaftAnswer	leaders = {.query = HISTORY_QUERY};
 	StringInfo	json = makeStringInfo();
@@ -255,7 +255,7 @@ add_finding(StringInfo json, const char **row, int count)
 
 /* A RaftDatabaseTask that returns the rows of SLOTS_QUERY. */
 static void
-list_slots(RaftAnswer *answer, const char *unused)
+list_slots(RaftAnswer *answer, void *unused)
 {
 	answer->query = SLOTS_QUERY;
 	raft_ask_self(answer);
@@ -293,7 +293,7 @@ add_slot_metrics(StringInfo out)
 
 /* The samples of the findings come first, because raft_http_metrics() has begun that metric. */
 void
-raft_http_describe_findings(RaftAnswer *answer, const char *unused)
+raft_http_describe_findings(RaftAnswer *answer, void *unused)
 {
 	StringInfo	json = makeStringInfo();
 	StringInfo	metrics = makeStringInfo();

@@ -94,8 +94,8 @@ typedef enum RaftDocumentPart
 } RaftDocumentPart;
 
 /* These are RaftDatabaseTasks for the main database, which describe raft_cluster and raft_check(). */
-extern void raft_http_describe_cluster(RaftAnswer *answer, const char *unused);
-extern void raft_http_describe_findings(RaftAnswer *answer, const char *unused);
+extern void raft_http_describe_cluster(RaftAnswer *answer, void *unused);
+extern void raft_http_describe_findings(RaftAnswer *answer, void *unused);
 
 /* --- refresh.c --- */
 

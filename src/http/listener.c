@@ -244,7 +244,7 @@ start_daemon(int fd)
 	return daemon;
 }
 
-/* Waits for a client, an inspector or a signal, but not beyond "deadline", nor longer than the library allows. */
+/* Waits for a client, a call worker or a signal, but not beyond "deadline", nor longer than the library allows. */
 static void
 wait_for_work(struct MHD_Daemon *daemon, RaftTime deadline)
 {
@@ -266,7 +266,7 @@ raft_http_main(Datum arg)
 	struct MHD_Daemon *daemon;
 
 	/*
-	 * Without a database we would ignore SIGUSR1, by which the postmaster says that an inspector
+	 * Without a database we would ignore SIGUSR1, by which the postmaster says that a call worker
 	 * has exited.
 	 */
 	pqsignal(SIGUSR1, procsignal_sigusr1_handler);

@@ -4,7 +4,7 @@
  *	  Keeps the results of raft_cluster and raft_check(), and refreshes them while somebody asks.
  *
  * Both need a database and connections to the other servers, so they can take seconds.  The HTTP worker
- * therefore leaves them to an inspector (membership/ask_databases.c), which runs a task of documents.c in the
+ * therefore leaves them to a call worker (membership/ask_databases.c), which runs a task of documents.c in the
  * main database.  At most one runs for each source, however many clients ask, and none runs if nobody does.
  *
  *-------------------------------------------------------------------------
@@ -17,13 +17,13 @@
 #include "membership/ask_databases.h"
 #include "server/group/shared.h"
 
-/* One run of an inspector. */
+/* One run of a call worker. */
 typedef struct Refresh
 {
 	MemoryContext context;		/* has this struct, and all that it points to */
 	RaftTime	started;
 	RaftTime	deadline;
-	RaftInspector *inspector;	/* NULL if none could be launched */
+	RaftCallWorker *worker;	/* NULL if none could be launched */
 	RaftAnswer	answer;
 } Refresh;
 
@@ -85,11 +85,11 @@ choose_database(void)
 }
 
 /*
- * Launches the inspector of a refresh, or sets its error.  dsm_create() fails if /dev/shm is full, which must
+ * Launches the call worker of a refresh, or sets its error.  dsm_create() fails if /dev/shm is full, which must
  * not interrupt the health checks.  We claim our own encoding for the answer, so that its bytes are kept.
  */
 static void
-launch_inspector(const Source *source, Refresh *refresh)
+launch_worker(const Source *source, Refresh *refresh)
 {
 	Oid			database = choose_database();
 
@@ -100,8 +100,8 @@ launch_inspector(const Source *source, Refresh *refresh)
 	}
 	PG_TRY();
 	{
-		refresh->inspector = raft_inspector_launch(database, GetDatabaseEncoding(), source->task, "", &refresh->answer);
-		if (refresh->inspector == NULL)
+		refresh->worker = raft_call_worker_launch(database, GetDatabaseEncoding(), source->task, "", &refresh->answer);
+		if (refresh->worker == NULL)
 			refresh->answer.error = "no background worker slot is free";
 	}
 	PG_CATCH();
@@ -124,8 +124,8 @@ start_refresh(Source *source)
 	refresh->context = context;
 	refresh->started = raft_now();
 	refresh->answer.name = source->name;
-	launch_inspector(source, refresh);
-	refresh->deadline = refresh->inspector == NULL ? refresh->started :
+	launch_worker(source, refresh);
+	refresh->deadline = refresh->worker == NULL ? refresh->started :
 		raft_deadline_in((long) source->timeouts * Max(raft_connect_timeout_ms, MIN_PEER_TIMEOUT_MS));
 	source->running = refresh;
 	source->expires = 0;
@@ -183,7 +183,7 @@ raft_http_finish_refreshes(void)
 		if (refresh == NULL)
 			continue;
 		MemoryContextSwitchTo(refresh->context);
-		is_over = refresh->inspector == NULL || raft_inspector_finish(refresh->inspector, refresh->deadline);
+		is_over = refresh->worker == NULL || raft_call_worker_finish(refresh->worker, refresh->deadline);
 		MemoryContextSwitchTo(TopMemoryContext);
 		if (is_over)
 			take_result(source);

@@ -15,7 +15,7 @@
 #include "postmaster/bgworker.h"
 #include "utils/guc.h"
 
-/* The background worker slots that we need: our own, and one for each of two inspectors. */
+/* The background worker slots that we need: our own, and one for each of two call workers. */
 #define HTTP_WORKERS	3
 
 char	   *raft_http_listen = NULL;

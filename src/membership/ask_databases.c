@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * ask_databases.c
- *	  Gets rows from other databases of this server, for the functions that report on all of them.
+ *	  Runs a function in other databases of this server, and returns its rows or its error.
  *
- * A process can read only one database, so we start a background worker, an "inspector", in each of the
- * others.  That costs a fraction of a connection, needs no password, and also works in a database that
- * admits no clients.  The inspector sends its rows or its error as one message through a shm_mq.
+ * A process can work in only one database, so we start a background worker, a "call worker", in
+ * each of the others.  That costs a fraction of a connection, needs no password, and also works in
+ * a database that admits no clients.  The worker's notices and its error reach the caller as those
+ * of a parallel worker do (libpq/pqmq.c).  Its rows follow as one message in the same queue.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,6 +16,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_database.h"
 #include "libpq/pqformat.h"
+#include "libpq/pqmq.h"
 #include "mb/pg_wchar.h"
 #include "membership/ask_databases.h"
 #include "membership/remote.h"
@@ -23,6 +25,7 @@
 #include "server/instance/database_label.h"
 #include "server/instance/launcher.h"
 #include "server/instance/node_label.h"
+#include "storage/ipc.h"
 #include "storage/shm_mq.h"
 #include "util/catalog_rows.h"
 #include "util/catch_errors.h"
@@ -31,23 +34,27 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
-/* The dynamic shared memory between the session and one inspector. */
+/* The type of the message with a task's rows.  It is the worker's last one, as is an error. */
+#define MESSAGE_ROWS	'D'
+
+/* The dynamic shared memory between the caller and one worker. */
 typedef struct Request
 {
-	RaftDatabaseTask task;		/* the function to run; its address is the same in both processes,
-								 * since the postmaster has loaded our library */
-	char		argument[256];
-	PGAlignedBlock queue;		/* a shm_mq for the answer */
+	RaftDatabaseTask task;		/* its address is the same in both processes, since the postmaster
+								 * has loaded our library */
+	PGAlignedBlock queue;		/* a shm_mq for the worker's messages */
+	char		argument[FLEXIBLE_ARRAY_MEMBER];
 } Request;
 
-/* What the session knows about one inspector. */
-struct RaftInspector
+/* What the caller knows about one worker. */
+struct RaftCallWorker
 {
 	RaftAnswer *answer;
-	int			encoding;		/* encoding of the inspector's database */
+	int			encoding;		/* encoding of the worker's database */
+	ErrorData	error;			/* valid if answer->error is set */
 	dsm_segment *segment;
 	shm_mq_handle *queue;
-	BackgroundWorkerHandle *worker;
+	BackgroundWorkerHandle *handle;
 };
 
 List *
@@ -91,34 +98,22 @@ raft_text_from_encoding(const char *text, int encoding)
 	return copy;
 }
 
-/* --- the inspector --- */
+/* --- the worker --- */
 
-/* Appends a string, which may be NULL, to a message. */
+/* Runs the task in a transaction, and sends its rows or its error.  "arg" is the Request. */
 static void
-send_string(StringInfo message, const char *string)
+run_task(void *arg)
 {
-	pq_sendbyte(message, string != NULL);
-	if (string != NULL)
-		appendBinaryStringInfo(message, string, (int) strlen(string) + 1);
-}
-
-/* Runs the task in a transaction, and sends its answer.  "arg" points to the dsm_handle of the Request. */
-static void
-inspector_body(void *arg)
-{
-	dsm_segment *segment = dsm_attach(*(dsm_handle *) arg);
+	Request    *request = arg;
 	RaftAnswer *answer = palloc0(sizeof(RaftAnswer));
 	StringInfo	message = makeStringInfo();
-	Request    *request;
-	shm_mq_handle *queue;
 
-	if (segment == NULL)
-		return;					/* the session has given up */
-	request = dsm_segment_address(segment);
-	shm_mq_set_sender((shm_mq *) &request->queue, MyProc);
-	queue = shm_mq_attach((shm_mq *) &request->queue, segment, NULL);
 	SetConfigOption("search_path", "pg_catalog, pg_temp", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("jit", "off", PGC_SUSET, PGC_S_OVERRIDE);
+
+	/* The caller reports our notices, warnings and errors, so we need not log them. */
+	SetConfigOption("client_min_messages", "notice", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("log_min_messages", "log", PGC_SUSET, PGC_S_OVERRIDE);
 
 	PG_TRY();
 	{
@@ -129,155 +124,244 @@ inspector_body(void *arg)
 	}
 	PG_CATCH();
 	{
+		/* This is what PostgreSQL's handler does, but the postmaster would log its exit code 1. */
 		raft_worker_end_if_asked();
-		MemoryContextSwitchTo(TopMemoryContext);
-		*answer = (RaftAnswer) {.error = CopyErrorData()->message};
-		FlushErrorState();
-		AbortCurrentTransaction();
+		HOLD_INTERRUPTS();
+		EmitErrorReport();
+		proc_exit(0);
 	}
 	PG_END_TRY();
 
-	send_string(message, answer->error);
+	pq_beginmessage_reuse(message, MESSAGE_ROWS);
 	pq_sendint32(message, answer->n_rows);
 	pq_sendint32(message, answer->n_columns);
 	for (int i = 0; i < answer->n_rows * answer->n_columns; i++)
-		send_string(message, answer->values[i]);
+	{
+		pq_sendbyte(message, answer->values[i] != NULL);
+		if (answer->values[i] != NULL)
+			pq_sendbytes(message, answer->values[i], (int) strlen(answer->values[i]) + 1);
+	}
 	if (IsTransactionState())
 	{
 		PopActiveSnapshot();
 		CommitTransactionCommand();
 	}
-	(void) shm_mq_send(queue, message->len, message->data, false, true);
+	pq_endmessage_reuse(message);
 }
 
-/* Entry point of an inspector.  "arg" is the OID of its database, and bgw_extra holds a dsm_handle. */
+/* Entry point of the worker.  "arg" is the OID of its database; bgw_extra holds a dsm_handle. */
 void
-raft_inspector_main(Datum arg)
+raft_call_main(Datum arg)
 {
 	dsm_handle	handle;
+	dsm_segment *segment;
+	Request    *request;
 
 	memcpy(&handle, MyBgworkerEntry->bgw_extra, sizeof(handle));
-	raft_worker_run(DatumGetObjectId(arg), 0, inspector_body, &handle);
+	if ((segment = dsm_attach(handle)) == NULL)
+		return;					/* the caller has given up */
+	request = dsm_segment_address(segment);
+	shm_mq_set_sender((shm_mq *) &request->queue, MyProc);
+	pq_redirect_to_shm_mq(segment, shm_mq_attach((shm_mq *) &request->queue, segment, NULL));
+	raft_worker_run(DatumGetObjectId(arg), 0, run_task, request);
 }
 
-/* --- the session --- */
+/* --- the caller --- */
 
-/* on_dsm_detach() callback that ends an inspector whose answer we no longer wait for. */
+/* on_dsm_detach() callback that ends a worker whose answer we no longer wait for. */
 static void
-terminate_inspector(dsm_segment *segment, Datum worker)
+terminate_worker(dsm_segment *segment, Datum handle)
 {
-	TerminateBackgroundWorker((BackgroundWorkerHandle *) DatumGetPointer(worker));
-	pfree(DatumGetPointer(worker));
+	TerminateBackgroundWorker((BackgroundWorkerHandle *) DatumGetPointer(handle));
+	pfree(DatumGetPointer(handle));
 }
 
-RaftInspector *
-raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task, const char *argument, RaftAnswer *answer)
+/* Is like terminate_worker(), but also waits until the worker has exited. */
+static void
+end_worker(dsm_segment *segment, Datum handle)
 {
-	RaftInspector *inspector = palloc(sizeof(RaftInspector));
-	dsm_segment *segment = dsm_create(sizeof(Request), 0);
+	HOLD_INTERRUPTS();
+	TerminateBackgroundWorker((BackgroundWorkerHandle *) DatumGetPointer(handle));
+	(void) WaitForBackgroundWorkerShutdown((BackgroundWorkerHandle *) DatumGetPointer(handle));
+	RESUME_INTERRUPTS();
+	pfree(DatumGetPointer(handle));
+}
+
+/* Starts a worker, or returns NULL if no slot is free.  "on_detach" must free its handle. */
+static RaftCallWorker *
+launch_worker(Oid database, int encoding, RaftDatabaseTask task, const void *argument, Size size,
+			  on_dsm_detach_callback on_detach, RaftAnswer *answer)
+{
+	RaftCallWorker *worker = palloc(sizeof(RaftCallWorker));
+	dsm_segment *segment = dsm_create(offsetof(Request, argument) + size, 0);
+	dsm_handle	extra = dsm_segment_handle(segment);
 	Request    *request = dsm_segment_address(segment);
 	shm_mq	   *queue = shm_mq_create(&request->queue, sizeof(request->queue));
-	BackgroundWorkerHandle *worker;
 
 	request->task = task;
-	strlcpy(request->argument, argument, sizeof(request->argument));
+	memcpy(request->argument, argument, size);
 	shm_mq_set_receiver(queue, MyProc);
-	worker = raft_worker_launch("raft_pg inspector", "raft_inspector_main", answer->name,
-								database, true, &(dsm_handle) {dsm_segment_handle(segment)},
-								sizeof(dsm_handle));
-	if (worker == NULL)
+	*worker = (RaftCallWorker) {answer, encoding,.segment = segment};
+	worker->handle = raft_worker_launch("raft_pg call", "raft_call_main", answer->name, database,
+										true, &extra, sizeof(extra));
+	if (worker->handle == NULL)
 	{
 		dsm_detach(segment);
 		return NULL;
 	}
-	on_dsm_detach(segment, terminate_inspector, PointerGetDatum(worker));
-	*inspector = (RaftInspector) {answer, encoding, segment, shm_mq_attach(queue, segment, worker), worker};
-	return inspector;
+
+	/* dsm_detach() runs callbacks in reverse order, so the worker cannot wait for the queue. */
+	on_dsm_detach(segment, on_detach, PointerGetDatum(worker->handle));
+	worker->queue = shm_mq_attach(queue, segment, worker->handle);
+	return worker;
+}
+
+RaftCallWorker *
+raft_call_worker_launch(Oid database, int encoding, RaftDatabaseTask task, const char *argument,
+						RaftAnswer *answer)
+{
+	return launch_worker(database, encoding, task, argument, strlen(argument) + 1,
+						 terminate_worker, answer);
+}
+
+/* Stores the rows of a MESSAGE_ROWS in the worker's answer, in a form that is valid here. */
+static void
+take_rows(RaftCallWorker *worker, StringInfo message)
+{
+	RaftAnswer *answer = worker->answer;
+
+	answer->n_rows = (int) pq_getmsgint(message, 4);
+	answer->n_columns = (int) pq_getmsgint(message, 4);
+	answer->values = palloc0(sizeof(char *) * answer->n_rows * answer->n_columns);
+	for (int i = 0; i < answer->n_rows * answer->n_columns; i++)
+	{
+		const char *value = pq_getmsgbyte(message) ? pq_getmsgrawstring(message) : NULL;
+
+		/* The name of a database has no particular encoding. */
+		if (value != NULL)
+			answer->values[i] = strcmp(value, answer->name) == 0 ? pstrdup(value) :
+				raft_text_from_encoding(value, worker->encoding);
+	}
+}
+
+/* Stores the error with which a call has failed. */
+static void
+take_error(RaftCallWorker *worker, ErrorData error)
+{
+	worker->error = error;
+	worker->error.elevel = ERROR;	/* a FATAL error ends only the worker */
+	worker->answer->error = error.message;
+	worker->answer->sqlstate = pstrdup(unpack_sql_state(error.sqlerrcode));
 }
 
 /*
- * Reads a string that an inspector has written with send_string(), and makes it valid in our encoding.  A string
- * that equals the database's name is left unchanged, since such a name has no particular encoding.
+ * Reads the messages that a worker has sent so far, and reports its notices and warnings.  Returns
+ * true once we have its rows or an error.
  */
-static char *
-receive_string(StringInfo message, const RaftInspector *inspector)
-{
-	const char *string = pq_getmsgbyte(message) ? pq_getmsgrawstring(message) : NULL;
-
-	if (string == NULL)
-		return NULL;
-	return strcmp(string, inspector->answer->name) == 0 ? pstrdup(string) :
-		raft_text_from_encoding(string, inspector->encoding);
-}
-
-/* Stores an inspector's answer and returns true, or returns false if the answer has not arrived yet. */
 static bool
-receive_answer(RaftInspector *inspector)
+receive_messages(RaftCallWorker *worker)
 {
-	RaftAnswer *answer = inspector->answer;
-	StringInfoData message = {0};
+	shm_mq_result result;
 	Size		size;
 	void	   *data;
-	shm_mq_result result = shm_mq_receive(inspector->queue, &size, &data, true);
 
-	if (result == SHM_MQ_WOULD_BLOCK)
-		return false;
-	if (result == SHM_MQ_DETACHED)
+	while ((result = shm_mq_receive(worker->queue, &size, &data, true)) == SHM_MQ_SUCCESS)
 	{
-		answer->error = "its background worker has ended unexpectedly";
-		return true;
-	}
-	message.data = data;
-	message.len = (int) size;
-	answer->error = receive_string(&message, inspector);
-	answer->n_rows = (int) pq_getmsgint(&message, 4);
-	answer->n_columns = (int) pq_getmsgint(&message, 4);
-	answer->values = palloc(sizeof(char *) * answer->n_rows * answer->n_columns);
-	for (int i = 0; i < answer->n_rows * answer->n_columns; i++)
-		answer->values[i] = receive_string(&message, inspector);
+		StringInfoData message = {.data = data,.len = (int) size};
+		int			type = pq_getmsgbyte(&message);
+		ErrorData	report;
 
-	/* The inspector exits by itself, and a request to terminate it would only wake the postmaster. */
-	cancel_on_dsm_detach(inspector->segment, terminate_inspector, PointerGetDatum(inspector->worker));
-	pfree(inspector->worker);
-	return true;
+		if (type == MESSAGE_ROWS)
+		{
+			take_rows(worker, &message);
+			return true;
+		}
+		if (type != 'E' && type != 'N')
+			continue;			/* neither ErrorResponse nor NoticeResponse */
+		for (int i = 0; i < message.len && worker->encoding != GetDatabaseEncoding(); i++)
+			message.data[i] = IS_HIGHBIT_SET(message.data[i]) ? '?' : message.data[i];
+		pq_parse_errornotice(&message, &report);
+		if (report.elevel >= ERROR)
+		{
+			take_error(worker, report);
+			return true;
+		}
+
+		/* The name goes into the message itself, since psql would not show a context here. */
+		report.message = psprintf("database \"%s\": %s", worker->answer->name, report.message);
+		ThrowErrorData(&report);
+	}
+	if (result == SHM_MQ_DETACHED)
+		take_error(worker, (ErrorData) {.sqlerrcode = ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+				   .message = "background worker has ended unexpectedly"});
+	return result == SHM_MQ_DETACHED;
 }
 
 bool
-raft_inspector_finish(RaftInspector *inspector, RaftTime deadline)
+raft_call_worker_finish(RaftCallWorker *worker, RaftTime deadline)
 {
 	bool		is_late = raft_remaining_ms(deadline) == 0;
 
-	if (!receive_answer(inspector))
+	if (receive_messages(worker))
 	{
-		if (!is_late)
-			return false;
-		inspector->answer->error = "it has not answered in time, perhaps because of a lock";
+		/* The worker exits by itself; a request to terminate it would only wake the postmaster. */
+		cancel_on_dsm_detach(worker->segment, terminate_worker, PointerGetDatum(worker->handle));
+		pfree(worker->handle);
 	}
-	dsm_detach(inspector->segment);
+	else if (is_late)
+		worker->answer->error = "it has not answered in time, perhaps because of a lock";
+	else
+		return false;
+	dsm_detach(worker->segment);
 	return true;
 }
 
-/* Waits until at least one of the running inspectors has answered or timed out, and returns the others. */
-static List *
-await_inspectors(List *running, RaftTime deadline)
+/* Waits until a worker may have sent a message, or until the deadline. */
+static void
+await_message(RaftTime deadline)
 {
-	for (int n = list_length(running);;)
+	raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftAskMembers"));
+	CHECK_FOR_INTERRUPTS();
+}
+
+ErrorData *
+raft_run_in_database(Form_pg_database database, RaftDatabaseTask task, void *argument, Size size)
+{
+	RaftAnswer	answer = {.name = NameStr(database->datname)};
+	RaftCallWorker *worker = launch_worker(database->oid, database->encoding, task, argument, size,
+										   end_worker, &answer);
+
+	if (worker == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("no background worker slot is free"),
+				 errhint("You might need to increase \"max_worker_processes\".")));
+	while (!receive_messages(worker))
+		await_message(0);
+	memcpy(argument, ((Request *) dsm_segment_address(worker->segment))->argument, size);
+	dsm_detach(worker->segment);
+	return answer.error != NULL ? &worker->error : NULL;
+}
+
+/* Waits until at least one of these workers has answered or timed out, and returns the others. */
+static List *
+await_workers(List *running, RaftTime deadline)
+{
+	for (int n = list_length(running);; await_message(deadline))
 	{
 		ListCell   *cell;
 
 		foreach(cell, running)
 		{
-			if (raft_inspector_finish(lfirst(cell), deadline))
+			if (raft_call_worker_finish(lfirst(cell), deadline))
 				running = foreach_delete_current(running, cell);
 		}
 		if (list_length(running) < n)
 			return running;
-		raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftAskMembers"));
-		CHECK_FOR_INTERRUPTS();
 	}
 }
 
-/* Returns why an inspector could not start in a database at once, or NULL if it can. */
+/* Returns why a worker could not start in a database at once, or NULL if it can. */
 static char *
 find_obstacle(Oid database)
 {
@@ -302,24 +386,26 @@ raft_ask_databases(const List *databases, RaftDatabaseTask task, const char *arg
 	for (int i = 0; i < list_length(databases); i++)
 	{
 		HeapTuple	row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(list_nth_oid(databases, i)));
-		RaftInspector *inspector = NULL;
+		RaftCallWorker *worker = NULL;
+		Form_pg_database database;
 
 		if (row == NULL)
 			continue;			/* it has just been dropped, and has no rows */
-		answers[i].name = NameStr(RAFT_FORM(pg_database, row)->datname);
-		if ((answers[i].error = find_obstacle(list_nth_oid(databases, i))) != NULL)
+		database = RAFT_FORM(pg_database, row);
+		answers[i].name = NameStr(database->datname);
+		if ((answers[i].error = find_obstacle(database->oid)) != NULL)
 			continue;
 		while ((list_length(running) >= max_workers ||
-				(inspector = raft_inspector_launch(list_nth_oid(databases, i), RAFT_FORM(pg_database, row)->encoding,
-												   task, argument, &answers[i])) == NULL) &&
+				(worker = raft_call_worker_launch(database->oid, database->encoding, task,
+												  argument, &answers[i])) == NULL) &&
 			   running != NIL)
-			running = await_inspectors(running, deadline);
-		if (inspector != NULL)
-			running = lappend(running, inspector);
+			running = await_workers(running, deadline);
+		if (worker != NULL)
+			running = lappend(running, worker);
 		else
 			answers[i].error = "no background worker slot is free";
 	}
 	while (running != NIL)
-		running = await_inspectors(running, deadline);
+		running = await_workers(running, deadline);
 	return answers;
 }

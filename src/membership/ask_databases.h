@@ -1,26 +1,37 @@
 /*-------------------------------------------------------------------------
  *
  * ask_databases.h
- *	  Gets rows from other databases of this server.
+ *	  Runs a function in other databases of this server.
  *
  *-------------------------------------------------------------------------
  */
 #ifndef RAFT_MEMBERSHIP_ASK_DATABASES_H
 #define RAFT_MEMBERSHIP_ASK_DATABASES_H
 
+#include "catalog/pg_database.h"
 #include "nodes/pg_list.h"
 #include "server/net/ask.h"
 
 /*
- * A task for an inspector worker: stores rows about the current database in *answer, which is zeroed.  It must not
- * write to the database.
+ * A function that a call worker runs in a transaction.  It may store rows in *answer, which is
+ * zeroed.  Only a task of raft_run_in_database() may write to the database.  That must then commit
+ * by itself.
  */
-typedef void (*RaftDatabaseTask) (RaftAnswer *answer, const char *argument);
+typedef void (*RaftDatabaseTask) (RaftAnswer *answer, void *argument);
+
+/*
+ * Runs a task in one database as a superuser, and returns its error, or NULL.  The "size" bytes of
+ * the argument are copied to the worker and back.  The worker has exited when this returns or is
+ * canceled, so nothing changes after the client has got an error.
+ */
+extern ErrorData *raft_run_in_database(Form_pg_database database, RaftDatabaseTask task,
+									   void *argument, Size size);
 
 /*
  * Runs a task in each of the databases with these OIDs, in up to max_workers background workers at a time.
  * Returns an array with an answer for each database, whose "name" is that of the database.  An answer has
- * an error if the task has raised one, or has not finished by the deadline (by raft_now(); 0 = none).
+ * an error and a SQLSTATE if the task has failed, and only an error if it could not start, or has not
+ * finished by the deadline (by raft_now(); 0 = none).
  *
  * The task runs as a superuser, so the caller must have checked raft_may_see_database().  It must also have
  * checked that the database has a node, or its owner could have created a schema "raft" of its own.
@@ -32,14 +43,14 @@ extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask ta
  * These do the work of raft_ask_databases() for one database, for a process that must not wait.  It needs no
  * transaction.
  *
- * raft_inspector_launch() starts the worker, or returns NULL if no worker slot is free.  answer->name must be set.
+ * raft_call_worker_launch() starts the worker, or returns NULL if no worker slot is free.  answer->name must be set.
  * "encoding" is that of the answer; see raft_text_from_encoding().  Whenever our latch has been set, call
- * raft_inspector_finish(), until that returns true because *answer is filled in or the deadline has passed.
+ * raft_call_worker_finish(), until that returns true because *answer is filled in or the deadline has passed.
  */
-typedef struct RaftInspector RaftInspector;
-extern RaftInspector *raft_inspector_launch(Oid database, int encoding, RaftDatabaseTask task,
-											const char *argument, RaftAnswer *answer);
-extern bool raft_inspector_finish(RaftInspector *inspector, RaftTime deadline);
+typedef struct RaftCallWorker RaftCallWorker;
+extern RaftCallWorker *raft_call_worker_launch(Oid database, int encoding, RaftDatabaseTask task,
+											   const char *argument, RaftAnswer *answer);
+extern bool raft_call_worker_finish(RaftCallWorker *worker, RaftTime deadline);
 
 /*
  * Returns the OIDs of this server's other databases that have a node, even a stopped one, if the current
@@ -60,6 +71,6 @@ extern bool raft_may_see_database(Oid database, Oid privileged);
  */
 extern char *raft_text_from_encoding(const char *text, int encoding);
 
-extern PGDLLEXPORT void raft_inspector_main(Datum arg);
+extern PGDLLEXPORT void raft_call_main(Datum arg);
 
 #endif							/* RAFT_MEMBERSHIP_ASK_DATABASES_H */

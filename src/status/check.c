@@ -156,13 +156,13 @@ add_rows(RaftAnswer *rows, const List *findings)
 
 /* A RaftDatabaseTask that returns the rows of raft_check() for the current database. */
 static void
-check_database(RaftAnswer *rows, const char *unused)
+check_database(RaftAnswer *rows, void *unused)
 {
 	add_rows(rows, check_group());
 }
 
 /*
- * Adds a row that the inspector of another database has returned to our findings.  Each group finds the problems
+ * Adds a row that the call worker of another database has returned to our findings.  Each group finds the problems
  * of its servers again, perhaps in other words, so only the first report of such a problem counts.
  */
 static List *

@@ -10,7 +10,7 @@
 
 #include "status/status.h"
 
-/* How many inspector workers a status function runs at a time; see raft_ask_databases(). */
+/* How many call workers a status function runs at a time; see raft_ask_databases(). */
 #define RAFT_STATUS_WORKERS		8
 
 /*

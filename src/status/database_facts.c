@@ -277,7 +277,7 @@ has_slots(Oid database)
 }
 
 void
-raft_add_database_facts(RaftAnswer *facts, const char *unused)
+raft_add_database_facts(RaftAnswer *facts, void *unused)
 {
 	HeapTuple	row = raft_catalog_cached(DATABASEOID, MyDatabaseId, "database");
 	const char *database = NameStr(RAFT_FORM(pg_database, row)->datname);
@@ -305,7 +305,7 @@ raft_add_database_facts(RaftAnswer *facts, const char *unused)
 		queries = lappend(queries, COLLATION_FACTS);
 
 	/*
-	 * Remember the result only in an inspector worker.  A session's own transaction may have
+	 * Remember the result only in a call worker.  A session's own transaction may have
 	 * changed the database, and may yet roll back.
 	 */
 	if (group != NULL && raft_is_worker() && queries == NIL && !has_unlogged)
@@ -331,7 +331,7 @@ raft_add_remembered_facts(RaftAnswer *facts, Oid database)
 	foreach_ptr(const char, name, names)
 	{
 		/*
-		 * Only an inspector can tell which extension needs a library, or convert a name's
+		 * Only a call worker can tell which extension needs a library, or convert a name's
 		 * encoding.
 		 */
 		if (!pg_is_ascii(name) || (name[0] == LIBRARY_PREFIX && !raft_has_library(name + 1)))

@@ -315,7 +315,7 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	create_relation(&all);
 
 	/*
-	 * An inspector worker asks its own server too, because the settings that a worker forces hide
+	 * A call worker asks its own server too, because the settings that a worker forces hide
 	 * the server's.
 	 */
 	for (int i = 0; i < cluster->n_servers; i++)

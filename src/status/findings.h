@@ -80,11 +80,11 @@ extern List *raft_check_facts(const RaftCluster *cluster, const List *databases)
 /* --- database_facts.c --- */
 
 /* A RaftDatabaseTask that appends the facts about the current database to *facts. */
-extern void raft_add_database_facts(RaftAnswer *facts, const char *unused);
+extern void raft_add_database_facts(RaftAnswer *facts, void *unused);
 
 /*
  * Appends the facts about another database, whose node must be running, and returns true.  Returns false, and
- * appends nothing, if that needs an inspector worker.
+ * appends nothing, if that needs a call worker.
  */
 extern bool raft_add_remembered_facts(RaftAnswer *facts, Oid database);
 
@@ -94,7 +94,7 @@ extern bool raft_table_has_facts(const RaftTable *table);
 /* --- inspections.c --- */
 
 /*
- * An inspector worker calls raft_inspection_begin() before it reads anything.  If it has found nothing but these
+ * A call worker calls raft_inspection_begin() before it reads anything.  If it has found nothing but these
  * names, a List of strings, it passes them to raft_inspection_store(), along with the result of that call.
  */
 extern uint64 raft_inspection_begin(RaftGroup *group);

@@ -7,7 +7,7 @@
  * Most databases have no unlogged table, no collation and no row in the tables that database_facts.c reads.
  * All that can be wrong with them is that a file of an extension is missing, and any process can check that if
  * it knows the names.  So we keep these names in shared memory.  They stay valid until a transaction writes one
- * of the catalogs or tables from which the inspector has drawn its conclusion.
+ * of the catalogs or tables from which the call worker has drawn its conclusion.
  *
  *-------------------------------------------------------------------------
  */
@@ -57,7 +57,7 @@ const RaftGroupPart raft_inspection_part = {
 
 /*
  * Transaction callback that counts the commits which may change a database's facts.  We count a change only once
- * it is visible.  An inspector worker reads the count first, so any change that it has missed is counted
+ * it is visible.  A call worker reads the count first, so any change that it has missed is counted
  * afterwards.
  */
 void

@@ -5,7 +5,7 @@
  *
  * Shared memory has nearly all of that, so one session can report on any number of databases at almost no
  * cost.  Only a node that is held up, or is building indexes, needs a look into its database's catalogs.  We
- * leave that to an inspector worker (membership/ask_databases.c).
+ * leave that to a call worker (membership/ask_databases.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -297,7 +297,7 @@ add_node(RaftAnswer *report, const RaftNodeState *node, Form_pg_database databas
 
 /* A RaftDatabaseTask that adds the rows about the current database. */
 static void
-add_current_node(RaftAnswer *report, const char *unused)
+add_current_node(RaftAnswer *report, void *unused)
 {
 	add_node(report, raft_node_state(MyDatabaseId),
 			 RAFT_FORM(pg_database, raft_catalog_cached(DATABASEOID, MyDatabaseId, "database")));
@@ -336,7 +336,7 @@ raft_server_databases(void)
 }
 
 /*
- * Adds the rows about other databases.  Those of a node that needs_catalogs() come from an inspector, unless
+ * Adds the rows about other databases.  Those of a node that needs_catalogs() come from a call worker, unless
  * that fails.  We allow it half of the time for which the member that has asked us will wait.
  */
 static void

@@ -254,9 +254,10 @@ raft_ask_checksums(ReturnSetInfo *result, long timeout_ms, int64 buckets)
 
 /* A RaftDatabaseTask that compares the current database.  "arguments" are those of raft.verify_database(). */
 static void
-verify_database(RaftAnswer *rows, const char *arguments)
+verify_database(RaftAnswer *rows, void *arguments)
 {
-	rows->query = psprintf("SELECT current_database(), * FROM " RAFT_SCHEMA ".verify_database(%s)", arguments);
+	rows->query = psprintf("SELECT current_database(), * FROM " RAFT_SCHEMA ".verify_database(%s)",
+						   (char *) arguments);
 	raft_ask_self(rows);
 }
 

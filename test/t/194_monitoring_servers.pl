@@ -90,7 +90,7 @@ $cluster->catch_up;
 configure($follower, log_connections  => 'on');
 configure($follower, log_min_messages => 'debug1');
 
-# Returns how many members' sessions and inspectors a query on the leader starts on the follower.
+# Returns how many members' sessions and call workers a query on the leader starts on the follower.
 sub processes_for
 {
 	my $offset = length log_of($follower);
@@ -98,7 +98,7 @@ sub processes_for
 	run($leader, $_[0], 'postgres');
 	my $log = substr(log_of($follower), $offset);
 	return join ' ', map { scalar(() = $log =~ /$_/g) } 'connection authorized: user=raft',
-	  'starting background worker process "raft_pg inspector';
+	  'starting background worker process "raft_pg call';
 }
 
 $cluster->eventually('raft_cluster costs a server one session, whatever its databases',

@@ -48,12 +48,12 @@ $cluster->define('CREATE TABLE hidden_table (id int); CREATE ROLE hidden_role SU
 # --- nobody asks ---
 
 configure($other, log_min_messages => 'debug1');
-my $inspector = qr/starting background worker process "raft_pg inspector: raft_c/;
+my $call_worker = qr/starting background worker process "raft_pg call: raft_c/;
 
 $http->passes($other) foreach 1 .. 20;
-unlike(log_of($other), $inspector, 'health checks start no process');
+unlike(log_of($other), $call_worker, 'health checks start no process');
 $http->json($other, '/cluster');
-is(scalar(() = log_of($other) =~ /$inspector/g), 1, 'a request for /cluster starts one');
+is(scalar(() = log_of($other) =~ /$call_worker/g), 1, 'a request for /cluster starts one');
 configure($other, log_min_messages => 'warning');
 
 # --- /cluster and /history ---

@@ -77,26 +77,6 @@ merge_databases(List *findings, int n_databases)
 	return merged;
 }
 
-/*
- * Returns true if a finding only says that a database is incomplete, while a server is copying it.  The finding
- * that a database is not adopted yet is different: that is no consequence of the copy, but delays it.
- */
-static bool
-follows_from_copy(const RaftCluster *cluster, const RaftFinding *finding)
-{
-	if (strcmp(finding->problem->name, "incomplete database") != 0 || strstr(finding->detail, "adopted") != NULL)
-		return false;
-	foreach_ptr(const RaftClusterDatabase, database, cluster->databases)
-	{
-		for (int i = 0; i < cluster->n_servers && compare_texts(database->name, finding->object) == 0; i++)
-		{
-			if (database->nodes[i].state == STATE_COPYING)
-				return true;
-		}
-	}
-	return false;
-}
-
 /* Returns the finding for a database that has no node. */
 static List *
 check_missing_node(void)
@@ -137,11 +117,7 @@ check_group(void)
 	}
 	findings = list_concat(findings, raft_check_nodes(cluster, databases));
 	findings = list_concat(findings, raft_check_members(cluster));
-	foreach_ptr(RaftFinding, finding, raft_check_facts(cluster, databases))
-	{
-		if (!follows_from_copy(cluster, finding))
-			findings = lappend(findings, finding);
-	}
+	findings = list_concat(findings, raft_check_facts(cluster, databases));
 	return merge_databases(findings, list_length(databases));
 }
 

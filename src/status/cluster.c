@@ -21,7 +21,6 @@
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
-#include "server/group/health.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
 #include "server/net/peer.h"
@@ -162,14 +161,11 @@ check_report(RaftAnswer *report)
 		report->n_rows = 0;
 }
 
-/*
- * Returns true if a server has refused us because it does not have the members' role yet.  We recognize the error
- * of check_members_role() by its text, since a server that starts or stops gives the same SQLSTATE.
- */
 bool
 raft_server_is_new(const RaftAnswer *answer)
 {
-	return answer->is_not_ready && answer->error != NULL && strstr(answer->error, "has not created role") != NULL;
+	/* It has the SQLSTATE of a server that starts, so that all callers wait for it quietly. */
+	return raft_answer_failed_in(answer, "check_members_role");
 }
 
 /*
@@ -414,12 +410,18 @@ judge_missing_node(const RaftCluster *cluster, RaftClusterDatabase *database, in
 	else if (database != cluster->main)
 	{
 		conclude_state(node, main_node->state, main_node->column[REPORT_REASON]);
+		node->causes = main_node->causes;
 		node->has_main_state = true;
 	}
 	else if (report->is_of_other_group)
 		conclude_state(node, STATE_OTHER_GROUP, "the server at its address belongs to another Raft group");
 	else if (raft_server_is_new(report))
 		conclude_state(node, STATE_WAITING, report->error);
+	else if (raft_answer_failed_in(report, "raft_require_preload"))
+	{
+		conclude_state(node, STATE_UNKNOWN, report->error);
+		node->causes = RAFT_CAUSE_NOT_PRELOADED;
+	}
 	else if (heard != NULL && report->error != NULL)
 		conclude_state(node, state_named(heard),
 					   psprintf("it reports that it cannot serve clients, and its server does not answer: %s",
@@ -434,8 +436,10 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 {
 	RaftClusterNode *node = &database->nodes[server];
 	const char *heard = take_leaders_view(cluster, database, server);
-	const char *reason = node->column[REPORT_REASON];
+	const char *causes = node->column[REPORT_CAUSES];
 
+	node->causes = causes != NULL ? (int) strtol(causes, NULL, 10) :
+		raft_causes_of_1_0(node->column[REPORT_REASON]);
 	if (!raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 		node->column[REPORT_REASON] = NULL;
 	if (node->column[REPORT_STATE] == NULL)
@@ -453,7 +457,7 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 		conclude_state(node, STATE_NO_LEADER, "no member that answers leads a majority");
 	else if (node->state == STATE_OK && !raft_report_is_true(node->column[REPORT_HAS_QUORUM]))
 		conclude_state(node, STATE_CUT_OFF, "it does not hear from the leader");
-	else if (node->state == STATE_UNAVAILABLE && reason != NULL && strstr(reason, RAFT_WITHOUT_ROLES) != NULL)
+	else if (node->state == STATE_UNAVAILABLE && (node->causes & RAFT_CAUSE_WITHOUT_ROLES) != 0)
 		node->has_main_state = database != cluster->main && cluster->main->nodes[server].state >= STATE_CUT_OFF;
 }
 

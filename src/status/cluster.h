@@ -24,7 +24,13 @@ typedef enum RaftReportColumn
 	REPORT_LEADER, REPORT_HAS_QUORUM, REPORT_LAST_TERM, REPORT_DURABLE, REPORT_COMMIT, REPORT_APPLIED,
 	REPORT_APPLY_ERROR_INDEX, REPORT_STATE, REPORT_REASON, REPORT_MATCH, REPORT_FLUSH_ENTRIES,
 	REPORT_FLUSH_LAG, REPORT_REPLAY_ENTRIES, REPORT_REPLAY_LAG, REPORT_TAKEOVER_TIME, REPORT_COPIED,
-	REPORT_TIME_LEFT, REPORT_LOG_BYTES, REPORT_LINK_ERROR, REPORT_COLUMNS
+	REPORT_TIME_LEFT, REPORT_LOG_BYTES, REPORT_LINK_ERROR, REPORT_COLUMNS,
+
+	/*
+	 * A node's own row has its RaftCause bits in the column that is otherwise only for peers.  A
+	 * new column would be missing until ALTER EXTENSION.  Version 1.0 ignores this, and sends null.
+	 */
+	REPORT_CAUSES = REPORT_LINK_ERROR
 } RaftReportColumn;
 
 /* A value of a report, as text; NULL = null.  A row is an array of these. */
@@ -45,6 +51,7 @@ extern const char *const raft_cluster_states[];
 typedef struct RaftClusterNode
 {
 	RaftClusterState state;
+	int			causes;			/* RaftCause bits */
 
 	/*
 	 * True if the state only follows from that of the server's main node.  The server does not
@@ -134,5 +141,13 @@ enum
 
 /* Returns the rows of raft_cluster, in the order of cluster->servers. */
 extern RaftAnswer *raft_cluster_server_rows(const RaftCluster *cluster);
+
+/* --- release_1_0.c --- */
+
+/* Returns the RaftCause bits that version 1.0 means by a node's reason, which may be NULL. */
+extern int	raft_causes_of_1_0(const char *reason);
+
+/* Returns true if version 1.0 means an adoption by a fact of this kind and value. */
+extern bool raft_is_adoption_of_1_0(const char *kind, const char *value);
 
 #endif							/* RAFT_STATUS_CLUSTER_H */

@@ -19,6 +19,9 @@ relevant AS MATERIALIZED (
                     'failing archiver', 'free groups', 'waiting', 'template', 'refused login')
         OR kind = 'setting'
             AND lower(name) IN (SELECT name FROM raft.settings WHERE raft.suits_witness(name))),
+-- That a database is incomplete only follows from a copy.  But an adoption delays the copy.
+copies AS (SELECT name FROM facts WHERE kind = 'copying'),
+adoptions AS (SELECT node, name FROM facts WHERE kind = 'adoption' AND name IS NOT NULL),
 -- What CREATE DATABASE depends on.
 creation AS (
     SELECT * FROM relevant WHERE kind IN ('free groups', 'waiting', 'template', 'refused login')
@@ -85,7 +88,7 @@ findings(database, node, problem, object, detail) AS (
             JOIN relevant o USING (kind, name, value) WHERE o.node <> f.node GROUP BY 2, 3, 4
     UNION ALL
     SELECT '', node, 'incomplete database', name, 'This node cannot join its group: ' || value
-        FROM creation WHERE kind = 'waiting'
+        FROM creation WHERE kind = 'waiting' AND name NOT IN (TABLE copies)
     UNION ALL
     -- If a server says itself that it does not have a database, we omit the leader's report of a missing voter.  As
     -- an error about another server, that would forbid a restart which the remedy may need.  An adoption is always
@@ -93,7 +96,8 @@ findings(database, node, problem, object, detail) AS (
     SELECT f.database, coalesce(own.node, f.node), 'incomplete database', name, f.value
         FROM relevant f LEFT JOIN (SELECT name, min(node) AS node FROM relevant
                                    WHERE kind IN ('incomplete database', 'waiting') GROUP BY name) own USING (name)
-        WHERE f.kind = 'incomplete group' AND (own.node IS NULL OR f.value ^@ 'It is being adopted')
+        WHERE f.kind = 'incomplete group' AND ((f.node, name) IN (TABLE adoptions)
+            OR own.node IS NULL AND name NOT IN (TABLE copies))
     UNION ALL
     -- If no server has room, CREATE DATABASE says so at once.
     SELECT '', node, 'no room', name, 'It could not join the group of a new database.'
@@ -135,6 +139,8 @@ findings(database, node, problem, object, detail) AS (
             ('local database', false, 'This database of its server is not replicated.'),
             ('local role', true, 'This role can log in on the leader only.'),
             ('unlogged rows', true, 'Only the leader has the rows of this table.')
-        ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
+        ) k(kind, of_leader, detail) USING (kind)
+        WHERE (f.leads OR NOT k.of_leader) AND (kind <> 'incomplete database'
+            OR (f.node, f.name) IN (TABLE adoptions) OR f.name NOT IN (TABLE copies)))
 SELECT nullif(database, ''), node, problem, object, regexp_replace(detail, E'\\(hidden \\w{8}\\)', '(hidden)', 'g')
     FROM findings

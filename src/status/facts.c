@@ -25,6 +25,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
 #include "server/net/peer.h"
 #include "status/findings.h"
 #include "storage/fd.h"
@@ -97,6 +98,22 @@ has_facts(Oid database)
 		raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING;
 }
 
+/* Adds a fact for each database that is being adopted, or waits for that. */
+static void
+add_adoptions(RaftAnswer *facts)
+{
+	foreach_oid(database, raft_server_databases())
+	{
+		RaftGroup  *group = raft_group_find(database);
+		bool		is_alone;
+
+		if (raft_database_awaits_adoption(database) ||
+			raft_database_is_preparing(database, &is_alone) ||
+			(group != NULL && raft_group_is_adopting(group)))
+			RAFT_ANSWER_ADD(facts, NULL, "adoption", get_database_name(database), NULL);
+	}
+}
+
 RaftAnswer *
 raft_own_facts(bool whole_server)
 {
@@ -105,6 +122,7 @@ raft_own_facts(bool whole_server)
 	RaftAnswer *answers;
 
 	raft_add_facts(facts, NULL, server_facts_query);
+	add_adoptions(facts);
 	raft_add_database_facts(facts, NULL);
 	foreach_oid(database, whole_server ? raft_server_databases() : NIL)
 	{
@@ -238,6 +256,9 @@ store_fact(AllFacts *all, int server, const char **fact)
 	});
 	tuplestore_puttuple(all->relation.reldata, tuple);
 	all->relation.md.enrtuples++;
+	if (all->cluster->current->nodes[server].column[REPORT_CAUSES] == NULL &&
+		raft_is_adoption_of_1_0(fact[FACT_KIND], fact[FACT_VALUE]))
+		store_fact(all, server, (const char *[]) {NULL, "adoption", fact[FACT_NAME], NULL});
 }
 
 /*
@@ -313,6 +334,14 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	List	   *findings = NIL;
 
 	create_relation(&all);
+	foreach_ptr(const RaftClusterDatabase, database, cluster->databases)
+	{
+		for (int i = 0; i < cluster->n_servers; i++)
+		{
+			if (database->nodes[i].state == STATE_COPYING)
+				store_fact(&all, i, (const char *[]) {NULL, "copying", database->name, NULL});
+		}
+	}
 
 	/*
 	 * A call worker asks its own server too, because the settings that a worker forces hide

@@ -97,7 +97,6 @@ raft_check_own_membership(const RaftCluster *cluster)
 {
 	RaftClusterState state = cluster->current->nodes[cluster->self].state;
 	const RaftClusterNode *main_node = &cluster->main->nodes[cluster->self];
-	const char *reason = main_node->column[REPORT_REASON];
 
 	if (state == STATE_FAILED || state == STATE_IN_RECOVERY || state == STATE_REMOVED)
 		return raft_add_state_finding(NIL, cluster, cluster->current, cluster->self);
@@ -106,7 +105,7 @@ raft_check_own_membership(const RaftCluster *cluster)
 	 * Until its worker has read the log, a node may still show the members from before
 	 * raft_recover().
 	 */
-	if (main_node->state == STATE_STARTING && reason != NULL && strcmp(reason, RAFT_AWAITS_WORKER) == 0)
+	if (main_node->state == STATE_STARTING && (main_node->causes & RAFT_CAUSE_AWAITS_WORKER) != 0)
 		return raft_add_state_finding(NIL, cluster, cluster->main, cluster->self);
 	return check_other_groups(cluster);
 }

@@ -10,7 +10,6 @@
  */
 #include "raft_pg.h"
 
-#include "replication/snapshot/snapshot.h"
 #include "status/findings.h"
 
 /* Returns the name of the problem that a node in this state has, or NULL if the state is no finding. */
@@ -61,8 +60,8 @@ raft_add_state_finding(List *findings, const RaftCluster *cluster, const RaftClu
 	const RaftClusterNode *node = &database->nodes[server];
 	const char *reason = node->column[REPORT_REASON];
 
-	/* This is the error of raft_require_preload().  Clients may take that server for the leader. */
-	if (node->state == STATE_UNKNOWN && reason != NULL && strstr(reason, "shared_preload_libraries") != NULL)
+	/* Clients may take that server for the leader. */
+	if ((node->causes & RAFT_CAUSE_NOT_PRELOADED) != 0)
 		return raft_add_finding(findings, "missing preload", NULL, cluster->servers[server].member.name,
 								"shared_preload_libraries", "It runs without raft_pg.");
 	return raft_add_finding(findings, problem_of(node->state), node->state >= STATE_IN_RECOVERY ? NULL : database->name,
@@ -138,19 +137,6 @@ check_lag(List *findings, const RaftClusterDatabase *database, const RaftCluster
 									 column[REPORT_REPLAY_ENTRIES] != NULL ? column[REPORT_REPLAY_ENTRIES] : "0"));
 }
 
-/*
- * Returns true if a node's reason says that its Raft snapshot has failed.  After the node's own troubles, the
- * reason quotes the peers that refuse it, and their snapshots do not count.
- */
-static bool
-has_failed_snapshot(const char *reason)
-{
-	const char *failure = reason != NULL ? strstr(reason, RAFT_SNAPSHOT_FAILED) : NULL;
-	const char *quotation = reason != NULL ? strstr(reason, " refuses this node: ") : NULL;
-
-	return failure != NULL && (quotation == NULL || failure < quotation);
-}
-
 /* Adds the findings about one database on one server. */
 static List *
 check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase *database, int server)
@@ -159,7 +145,8 @@ check_node(List *findings, const RaftCluster *cluster, const RaftClusterDatabase
 	const char *name = cluster->servers[server].member.name;
 	const char *reason = node->column[REPORT_REASON];
 	RaftClusterState main_state = cluster->main->nodes[server].state;
-	bool		is_missing_snapshot = has_failed_snapshot(reason);
+	bool		is_missing_snapshot = reason != NULL &&
+		(node->causes & RAFT_CAUSE_FAILED_SNAPSHOT) != 0;
 
 	if (is_missing_snapshot)
 		findings = raft_add_finding(findings, "failed snapshot", database->name, name, NULL, reason);

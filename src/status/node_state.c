@@ -20,6 +20,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "server/group/health.h"
 #include "server/instance/node_label.h"
+#include "server/instance/priority.h"
 #include "server/log/log.h"
 #include "server/proposal/outcome.h"
 #include "status/status.h"
@@ -82,10 +83,11 @@ add_trouble(StringInfo text, const char *trouble)
 /*
  * Returns a text that lists the problems of a running node, for the column "reason" of
  * raft_state().  If the node worker does not respond, or the group is still being formed, the text
- * says only that.  Returns NULL if all is well.
+ * says only that.  Returns NULL if all is well.  Adds the RaftCause bits of the text to *causes.
  */
 static char *
-trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroupStatus *status)
+trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroupStatus *status,
+			 int *causes)
 {
 	char	   *awaited = raft_describe_awaited(group);
 	RaftSnapshotStatus snapshot;
@@ -99,6 +101,8 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (status->unavailable[0] != '\0')
 		add_trouble(&text, psprintf(status->is_recovering ? "it could not serve clients a moment ago: %s" :
 									"it cannot serve clients: %s", status->unavailable));
+	if (status->unavailable[0] != '\0' && !status->is_disk_full && raft_server_is_missing_roles())
+		*causes |= RAFT_CAUSE_WITHOUT_ROLES;
 	if (raft_group_is_adopting(group))
 		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
@@ -108,7 +112,10 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 		add_trouble(&text, "it is installing a snapshot");
 	if ((status->health == RAFT_STUCK || status->commit < snapshot.least) &&
 		snapshot.database == group->database && snapshot.error.sqlstate != 0)
+	{
 		add_trouble(&text, raft_snapshot_error_text(&snapshot.error));
+		*causes |= RAFT_CAUSE_FAILED_SNAPSHOT;
+	}
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",
@@ -147,11 +154,15 @@ describe_started(RaftNodeState *node)
 	node->state = raft_node_state_name(state, &node->leadership, node->status.health);
 	if (error[0] != '\0')
 		node->reason = pstrdup(error);
+	else if (state == RAFT_GROUP_STARTING && raft_group_snapshot_wanted(group))
+		node->reason = "waiting for a snapshot from another member";
 	else if (state == RAFT_GROUP_STARTING)
-		node->reason = raft_group_snapshot_wanted(group) ? "waiting for a snapshot from another member" :
-			RAFT_AWAITS_WORKER;
+	{
+		node->reason = "waiting for the node worker to start";
+		node->causes = RAFT_CAUSE_AWAITS_WORKER;
+	}
 	else if (node->is_running)
-		node->reason = trouble_text(group, &node->leadership, &node->status);
+		node->reason = trouble_text(group, &node->leadership, &node->status, &node->causes);
 }
 
 /* Fills in *node for a database that has no group in shared memory. */

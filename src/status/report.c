@@ -190,6 +190,7 @@ set_state(const char **row, const RaftNodeState *node, Oid database, RaftDatabas
 {
 	row[REPORT_STATE] = node->state;
 	row[REPORT_REASON] = node->reason;
+	row[REPORT_CAUSES] = number_text(node->causes);
 	if (RecoveryInProgress())
 		row[REPORT_STATE] = raft_cluster_states[STATE_IN_RECOVERY];
 	else if (label.state == RAFT_DATABASE_DROPPING && !node->is_running)
@@ -389,6 +390,7 @@ add_unlabeled_databases(RaftAnswer *report)
 		row[REPORT_DATABASE] = NameStr(database->datname);
 		row[REPORT_STATE] = raft_cluster_states[STATE_WAITING];
 		row[REPORT_REASON] = NAME_IS_TAKEN;
+		row[REPORT_CAUSES] = "0";
 	}
 }
 

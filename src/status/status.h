@@ -17,8 +17,17 @@
 
 /* --- node_state.c --- */
 
-/* The reason of a node that is starting, and has not met any obstacle. */
-#define RAFT_AWAITS_WORKER	"waiting for the node worker to start"
+/*
+ * The parts of a node's reason on which other code depends, as bits.  Servers of different versions
+ * send each other these numbers, so never change one, and ignore those that you do not know.
+ */
+typedef enum RaftCause
+{
+	RAFT_CAUSE_AWAITS_WORKER = 0x01,	/* it is starting, and has not met any obstacle */
+	RAFT_CAUSE_WITHOUT_ROLES = 0x02,	/* its server is cut off from the group of the roles */
+	RAFT_CAUSE_FAILED_SNAPSHOT = 0x04,	/* it needs a Raft snapshot, and the last one has failed */
+	RAFT_CAUSE_NOT_PRELOADED = 0x08 /* its server runs without our library */
+} RaftCause;
 
 /* What raft_state() says about one database of this server. */
 typedef struct RaftNodeState
@@ -28,6 +37,7 @@ typedef struct RaftNodeState
 	bool		is_running;		/* the node worker has opened the log */
 	const char *state;			/* a word such as "running" or "stopped" */
 	const char *reason;			/* what is wrong; NULL if nothing, or if that is unknown */
+	int			causes;			/* the RaftCause bits of that reason */
 	char		hint[512];		/* what to do about a failed node; "" = nothing is known */
 
 	/* The remaining fields are zeroed if "group" is NULL. */

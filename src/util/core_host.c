@@ -151,6 +151,7 @@ raft_host_crc32c(uint32_t crc, const void *data, size_t size)
 bool		raft_preloaded = false;
 RaftExecution raft_execution = {RAFT_PROCESS_SESSION, RAFT_WRITES_REPLICATED};
 
+/* Other members know this error by the function's name (status/cluster.c), so keep that. */
 void
 raft_require_preload(void)
 {

@@ -416,7 +416,7 @@ publish_reason(RaftNode *node, const char *reason)
 {
 	RaftAvailability *state = &node->availability;
 	bool		begins = reason != NULL && !state->has_warned &&
-		!(raft_replicates_server() && strcmp(reason, RAFT_WITHOUT_ROLES) == 0);
+		!(raft_replicates_server() && state->blames_roles);
 
 	if (begins)
 		ereport(WARNING,
@@ -433,7 +433,7 @@ publish_reason(RaftNode *node, const char *reason)
 
 /*
  * Checks once whether this server could serve clients, and publishes the result.  A reason other than
- * RAFT_WITHOUT_ROLES stays published for the time of the recovery.
+ * the missing roles stays published for the time of the recovery.
  */
 static void
 check_availability(RaftNode *node, RaftAvailability *state)
@@ -444,10 +444,13 @@ check_availability(RaftNode *node, RaftAvailability *state)
 	state->is_calm = published[0] == '\0' && raft_main_group(node->group) != node->group;
 	trouble = find_trouble(node, state);
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
-	if (trouble != NULL)
-		publish_reason(node, trouble);
-	else if (published[0] == '\0' || strcmp(published, RAFT_WITHOUT_ROLES) == 0 || state->passed >= state->recovery)
-		publish_reason(node, refuses_logins(state) ? RAFT_WITHOUT_ROLES : NULL);
+	if (trouble != NULL || published[0] == '\0' || state->blames_roles ||
+		state->passed >= state->recovery)
+	{
+		state->blames_roles = trouble == NULL && refuses_logins(state);
+		publish_reason(node, !state->blames_roles ? trouble :
+					   "the server is cut off from the Raft group that replicates the roles");
+	}
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);
 	state->is_calm &= trouble == NULL && state->without_roles == 0;
 }

@@ -68,9 +68,9 @@ lost_leader_reason(RaftNode *node)
 					milliseconds_since(node, node->published.leader_contact));
 }
 
-/* Returns why this leader steps down. */
+/* Returns why this leader steps down, or NULL if it has no other reason than its slow log. */
 static char *
-step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
+other_step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 {
 	const RaftMessage *message = message_of(event);
 	const RaftStatus *status = &node->published;
@@ -85,14 +85,23 @@ step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
 	if (node->now >= status->quorum_contact + raft_election_timeout())
 		return psprintf("no majority has answered for %llu ms",
 						milliseconds_since(node, status->quorum_contact));
-	return RAFT_SLOW_LOG;
+	return NULL;
+}
+
+/* Returns why this leader steps down. */
+static const char *
+step_down_reason(RaftNode *node, const RaftEvent *event, RaftTerm term)
+{
+	const char *reason = other_step_down_reason(node, event, term);
+
+	return reason != NULL ? reason : RAFT_SLOW_LOG;
 }
 
 bool
 raft_node_steps_down_for_its_log(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 {
 	return action->u.role.from == RAFT_LEADER && action->u.role.to != RAFT_LEADER &&
-		strcmp(step_down_reason(node, event, action->u.role.term), RAFT_SLOW_LOG) == 0;
+		other_step_down_reason(node, event, action->u.role.term) == NULL;
 }
 
 /*

@@ -85,6 +85,23 @@ is( $cluster->client($follower, dbname => 'postgres', user => 'monitor')->value(
 $reader->close;
 $cluster->catch_up;
 
+# --- a user's text in a reason is not taken for a cause ---
+
+my $imitation = '"the last snapshot failed: "';
+$cluster->define("CREATE TABLE $imitation ()");
+$reader = $cluster->client($follower);
+$reader->run('BEGIN', "TABLE $imitation");
+run($leader, "DROP TABLE $imitation");
+$cluster->wait_for($leader,
+	"SELECT state = 'lagging' AND strpos(reason, '$imitation') > 0 FROM raft_cluster WHERE node = '$follower'"
+);
+is( run($leader,
+		"SELECT string_agg(problem, ', ') FROM raft_check() WHERE strpos(detail, '$imitation') > 0"),
+	'lag',
+	'the name of a locked table does not make raft_check() report a failed snapshot');
+$reader->close;
+$cluster->catch_up;
+
 # --- the cost ---
 
 configure($follower, log_connections  => 'on');

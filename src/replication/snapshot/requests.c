@@ -225,7 +225,7 @@ raft_snapshot_await_automatic(RaftGroup *group)
 char *
 raft_snapshot_error_text(const RaftSnapshotError *error)
 {
-	return psprintf(RAFT_SNAPSHOT_FAILED "%s%s%s%s%s", error->message,
+	return psprintf("the last snapshot failed: %s%s%s%s%s", error->message,
 					error->detail[0] ? ": " : "", error->detail,
 					error->hint[0] ? "  HINT: " : "", error->hint);
 }

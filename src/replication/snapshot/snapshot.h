@@ -202,11 +202,7 @@ extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *in
  */
 extern uint64 raft_snapshot_count(RaftGroup *group);
 
-/*
- * Describes the failure of a Raft snapshot for raft_state(), with its detail and hint.  The text begins
- * with RAFT_SNAPSHOT_FAILED, by which raft_check() recognizes it.
- */
-#define RAFT_SNAPSHOT_FAILED	"the last snapshot failed: "
+/* Describes the failure of a Raft snapshot for raft_state(), with its detail and hint. */
 extern char *raft_snapshot_error_text(const RaftSnapshotError *error);
 
 /* Copies the status that the snapshot worker has last published into *status. */

@@ -10,9 +10,6 @@
 
 #include "server/group/group.h"
 
-/* Why a node is unavailable if raft_server_is_missing_roles(). */
-#define RAFT_WITHOUT_ROLES	"the server is cut off from the Raft group that replicates the roles"
-
 /* Returns "running", "lagging", "unavailable" or "stuck", as the views show it. */
 extern const char *raft_health_name(RaftHealth health);
 

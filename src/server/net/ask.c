@@ -161,6 +161,7 @@ failed_to_connect(Question *question)
 	raft_stream_error_of_connection(question->conn, &error);
 	question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
 	question->answer->is_of_other_group = strcmp(error.sqlstate, unpack_sql_state(RAFT_ERRCODE_OTHER_GROUP)) == 0;
+	question->answer->routine = pstrdup(error.routine);
 	fail_question(question, error.reason);
 }
 
@@ -360,6 +361,7 @@ take_result(Question *question)
 		question->answer->sqlstate = error_field(question->result, PG_DIAG_SQLSTATE);
 		question->answer->detail = error_field(question->result, PG_DIAG_MESSAGE_DETAIL);
 		question->answer->hint = error_field(question->result, PG_DIAG_MESSAGE_HINT);
+		question->answer->routine = error_field(question->result, PG_DIAG_SOURCE_FUNCTION);
 		fail_question(question, primary ? primary : PQerrorMessage(question->conn));
 		return;
 	}

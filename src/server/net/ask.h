@@ -66,6 +66,13 @@ typedef struct RaftAnswer
 	char	   *sqlstate;
 	char	   *detail;
 	char	   *hint;
+
+	/*
+	 * The C function in which that server has raised the error, also for a refused connection; may
+	 * be NULL.  It tells errors apart that must have the same SQLSTATE, in any wording or language.
+	 */
+	char	   *routine;
+
 	int			n_rows;
 	int			n_columns;
 
@@ -109,6 +116,13 @@ raft_answer_value(const RaftAnswer *answer, int row, int column)
 {
 	return row < answer->n_rows && column < answer->n_columns ?
 		answer->values[row * answer->n_columns + column] : NULL;
+}
+
+/* Returns true if the answer is an error that this C function of the other server has raised. */
+static inline bool
+raft_answer_failed_in(const RaftAnswer *answer, const char *routine)
+{
+	return answer->routine != NULL && strcmp(answer->routine, routine) == 0;
 }
 
 /* Returns a value of the result's first row.  Raises ERROR 08P01 if it is null or missing. */

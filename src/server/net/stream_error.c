@@ -71,10 +71,10 @@ take_out_sqlstate(char *text, RaftStreamError *error)
 
 /*
  * Removes from libpq's error message the source location that verbose mode adds, such as the line
- * "LOCATION: ClientAuthentication, auth.c:500".
+ * "LOCATION: ClientAuthentication, auth.c:500", and stores the function's name in error->routine.
  */
 static void
-take_out_location(char *text)
+take_out_location(char *text, RaftStreamError *error)
 {
 	for (char *line = text; *line != '\0';)
 	{
@@ -83,7 +83,11 @@ take_out_location(char *text)
 		char	   *file = strstr(line, ".c:");
 
 		if (file != NULL && file < end && file + 3 + strspn(file + 3, "0123456789") == end)
+		{
+			/* libpq translates the first word, but not the rest of the line. */
+			(void) sscanf(line, "%*[^:]: %63[A-Za-z0-9_]", error->routine);
 			memmove(line, next, strlen(next) + 1);
+		}
 		else
 			line = next;
 	}
@@ -94,9 +98,10 @@ raft_stream_error_of_connection(const PGconn *conn, RaftStreamError *error)
 {
 	char	   *text = pstrdup(PQerrorMessage(conn));
 
+	error->routine[0] = '\0';
 	take_out_sqlstate(text, error);
 	if (error->sqlstate[0] != '\0')
-		take_out_location(text);
+		take_out_location(text, error);
 	strlcpy(error->reason, text, sizeof(error->reason));
 	pfree(text);
 }

@@ -24,7 +24,8 @@
 
 /*
  * The query for the leaders, as JSON values.  Two of the reasons in worker/reasons.c and membership/transfer.c
- * quote an error or a role, which we remove.
+ * quote an error or a role, which we remove.  Older releases have stored these texts in
+ * raft.leaders, so their first words are a format, which must not change.
  */
 #define HISTORY_QUERY \
 	"SELECT term, node, to_json(elected_at), to_json(replaced_at)," \

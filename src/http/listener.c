@@ -244,7 +244,10 @@ start_daemon(int fd)
 	return daemon;
 }
 
-/* Waits for a client, a call worker or a signal, but not beyond "deadline", nor longer than the library allows. */
+/*
+ * Waits for a client, a call worker or a signal, but not beyond "deadline", nor longer than the
+ * library allows.
+ */
 static void
 wait_for_work(struct MHD_Daemon *daemon, RaftTime deadline)
 {

@@ -3,9 +3,10 @@
  * refresh.c
  *	  Keeps the results of raft_cluster and raft_check(), and refreshes them while somebody asks.
  *
- * Both need a database and connections to the other servers, so they can take seconds.  The HTTP worker
- * therefore leaves them to a call worker (membership/ask_databases.c), which runs a task of documents.c in the
- * main database.  At most one runs for each source, however many clients ask, and none runs if nobody does.
+ * Both need a database and connections to the other servers, so they can take seconds.  The HTTP
+ * worker therefore leaves them to a call worker (membership/ask_databases.c), which runs a task of
+ * documents.c in the main database.  At most one runs for each source, however many clients ask,
+ * and none runs if nobody does.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,7 +24,7 @@ typedef struct Refresh
 	MemoryContext context;		/* has this struct, and all that it points to */
 	RaftTime	started;
 	RaftTime	deadline;
-	RaftCallWorker *worker;	/* NULL if none could be launched */
+	RaftCallWorker *worker;		/* NULL if none could be launched */
 	RaftAnswer	answer;
 } Refresh;
 
@@ -85,8 +86,9 @@ choose_database(void)
 }
 
 /*
- * Launches the call worker of a refresh, or sets its error.  dsm_create() fails if /dev/shm is full, which must
- * not interrupt the health checks.  We claim our own encoding for the answer, so that its bytes are kept.
+ * Launches the call worker of a refresh, or sets its error.  dsm_create() fails if /dev/shm is
+ * full, which must not interrupt the health checks.  We claim our own encoding for the answer, so
+ * that its bytes are kept.
  */
 static void
 launch_worker(const Source *source, Refresh *refresh)
@@ -100,7 +102,8 @@ launch_worker(const Source *source, Refresh *refresh)
 	}
 	PG_TRY();
 	{
-		refresh->worker = raft_call_worker_launch(database, GetDatabaseEncoding(), source->task, "", &refresh->answer);
+		refresh->worker = raft_call_worker_launch(database, GetDatabaseEncoding(), source->task,
+												  "", &refresh->answer);
 		if (refresh->worker == NULL)
 			refresh->answer.error = "no background worker slot is free";
 	}
@@ -183,7 +186,8 @@ raft_http_finish_refreshes(void)
 		if (refresh == NULL)
 			continue;
 		MemoryContextSwitchTo(refresh->context);
-		is_over = refresh->worker == NULL || raft_call_worker_finish(refresh->worker, refresh->deadline);
+		is_over = refresh->worker == NULL ||
+			raft_call_worker_finish(refresh->worker, refresh->deadline);
 		MemoryContextSwitchTo(TopMemoryContext);
 		if (is_over)
 			take_result(source);

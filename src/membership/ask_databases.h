@@ -28,10 +28,10 @@ extern ErrorData *raft_run_in_database(Form_pg_database database, RaftDatabaseTa
 									   void *argument, Size size);
 
 /*
- * Runs a task in each of the databases with these OIDs, in up to max_workers background workers at a time.
- * Returns an array with an answer for each database, whose "name" is that of the database.  An answer has
- * an error and a SQLSTATE if the task has failed, and only an error if it could not start, or has not
- * finished by the deadline (by raft_now(); 0 = none).
+ * Runs a task in each of the databases with these OIDs, in up to max_workers background workers at
+ * a time.  Returns an array with an answer for each database, whose "name" is that of the database.
+ * An answer has an error and a SQLSTATE if the task has failed, and only an error if it could not
+ * start, or has not finished by the deadline (by raft_now(); 0 = none).
  *
  * The task runs as a superuser, so the caller must have checked raft_may_see_database().  It must also have
  * checked that the database has a node, or its owner could have created a schema "raft" of its own.
@@ -43,9 +43,10 @@ extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask ta
  * These do the work of raft_ask_databases() for one database, for a process that must not wait.  It needs no
  * transaction.
  *
- * raft_call_worker_launch() starts the worker, or returns NULL if no worker slot is free.  answer->name must be set.
- * "encoding" is that of the answer; see raft_text_from_encoding().  Whenever our latch has been set, call
- * raft_call_worker_finish(), until that returns true because *answer is filled in or the deadline has passed.
+ * raft_call_worker_launch() starts the worker, or returns NULL if no worker slot is free.
+ * answer->name must be set.  "encoding" is that of the answer; see raft_text_from_encoding().
+ * Whenever our latch has been set, call raft_call_worker_finish(), until that returns true because
+ * *answer is filled in or the deadline has passed.
  */
 typedef struct RaftCallWorker RaftCallWorker;
 extern RaftCallWorker *raft_call_worker_launch(Oid database, int encoding, RaftDatabaseTask task,

@@ -302,6 +302,7 @@ static RaftNodeId
 transfer_to(RaftGroup *group, const char *name, RaftTime deadline, const char *requester,
 			const char *function)
 {
+	/* Keep the wording: HISTORY_QUERY in http/documents.c takes the role out of this text. */
 	const char *reason = psprintf("role \"%s\" called %s", requester, function);
 	RaftNodeId	successor = find_successor(group, name);
 	RaftNodeId	first_successor = successor;

@@ -138,8 +138,9 @@ check_database(RaftAnswer *rows, void *unused)
 }
 
 /*
- * Adds a row that the call worker of another database has returned to our findings.  Each group finds the problems
- * of its servers again, perhaps in other words, so only the first report of such a problem counts.
+ * Adds a row that the call worker of another database has returned to our findings.  Each group
+ * finds the problems of its servers again, perhaps in other words, so only the first report of such
+ * a problem counts.
  */
 static List *
 add_inspected(List *findings, const char *database, const char **row)

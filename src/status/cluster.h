@@ -28,7 +28,8 @@ typedef enum RaftReportColumn
 
 	/*
 	 * A node's own row has its RaftCause bits in the column that is otherwise only for peers.  A
-	 * new column would be missing until ALTER EXTENSION.  Version 1.0 ignores this, and sends null.
+	 * new column would be missing until ALTER EXTENSION.  Version 1.0 ignores this, and sends
+	 * null.
 	 */
 	REPORT_CAUSES = REPORT_LINK_ERROR
 } RaftReportColumn;

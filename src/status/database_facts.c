@@ -305,8 +305,8 @@ raft_add_database_facts(RaftAnswer *facts, void *unused)
 		queries = lappend(queries, COLLATION_FACTS);
 
 	/*
-	 * Remember the result only in a call worker.  A session's own transaction may have
-	 * changed the database, and may yet roll back.
+	 * Remember the result only in a call worker.  A session's own transaction may have changed the
+	 * database, and may yet roll back.
 	 */
 	if (group != NULL && raft_is_worker() && queries == NIL && !has_unlogged)
 		raft_inspection_store(group, begun, names);

@@ -344,8 +344,8 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	}
 
 	/*
-	 * A call worker asks its own server too, because the settings that a worker forces hide
-	 * the server's.
+	 * A call worker asks its own server too, because the settings that a worker forces hide the
+	 * server's.
 	 */
 	for (int i = 0; i < cluster->n_servers; i++)
 		is_asked[i] = (i != cluster->self || raft_is_worker()) && can_be_asked(cluster, i);

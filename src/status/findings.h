@@ -94,8 +94,9 @@ extern bool raft_table_has_facts(const RaftTable *table);
 /* --- inspections.c --- */
 
 /*
- * A call worker calls raft_inspection_begin() before it reads anything.  If it has found nothing but these
- * names, a List of strings, it passes them to raft_inspection_store(), along with the result of that call.
+ * A call worker calls raft_inspection_begin() before it reads anything.  If it has found nothing
+ * but these names, a List of strings, it passes them to raft_inspection_store(), along with the
+ * result of that call.
  */
 extern uint64 raft_inspection_begin(RaftGroup *group);
 extern void raft_inspection_store(RaftGroup *group, uint64 begun, const List *names);

@@ -337,8 +337,9 @@ raft_server_databases(void)
 }
 
 /*
- * Adds the rows about other databases.  Those of a node that needs_catalogs() come from a call worker, unless
- * that fails.  We allow it half of the time for which the member that has asked us will wait.
+ * Adds the rows about other databases.  Those of a node that needs_catalogs() come from a call
+ * worker, unless that fails.  We allow it half of the time for which the member that has asked us
+ * will wait.
  */
 static void
 add_other_nodes(RaftAnswer *report, const List *databases)

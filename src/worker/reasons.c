@@ -210,6 +210,8 @@ unfitness(RaftNode *node, const RaftEvent *event)
 		return "is a witness";
 	if (node->stuck_since != 0)
 		return "is stuck";
+
+	/* Keep the wording: HISTORY_QUERY in http/documents.c takes the error out of this text. */
 	if (node->availability.told_core)
 		return psprintf("cannot serve clients: %s", node->status.unavailable);
 	if (node->published.health >= RAFT_LAGGING)

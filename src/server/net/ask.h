@@ -69,7 +69,8 @@ typedef struct RaftAnswer
 
 	/*
 	 * The C function in which that server has raised the error, also for a refused connection; may
-	 * be NULL.  It tells errors apart that must have the same SQLSTATE, in any wording or language.
+	 * be NULL.  It tells errors apart that must have the same SQLSTATE, in any wording or
+	 * language.
 	 */
 	char	   *routine;
 

@@ -30,8 +30,8 @@ typedef struct RaftStreamError
 extern void raft_stream_error_of_result(const PGresult *result, RaftStreamError *error);
 
 /*
- * Fills *error with the reason why a connection could not be opened.  The SQLSTATE and the routine are
- * found only if the connection's verbosity is PQERRORS_VERBOSE.
+ * Fills *error with the reason why a connection could not be opened.  The SQLSTATE and the routine
+ * are found only if the connection's verbosity is PQERRORS_VERBOSE.
  */
 extern void raft_stream_error_of_connection(const PGconn *conn, RaftStreamError *error);
 

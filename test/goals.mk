@@ -60,6 +60,7 @@
 #                                 compare with quorum replication; also IDLE=30, MEMORY=10min,
 #                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1, BULK=1,
 #                                 OUTAGE=1, BUSY=1, CEILINGS=1, GROWTH=1, DELAYS=1, CHART=file.svg
+#   make bench AGAINST=commit     compare the speed of the working tree with that of a commit
 
 own_goals = help check check-quick \
 	check-long torture soak differential check-versions pg-suites apps deb rpm check-arm site check-site \

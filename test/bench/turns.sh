@@ -39,13 +39,12 @@ measure_bursts()
     worker=$(sql "$leader" plain "SELECT pid FROM pg_stat_raft_processes
         WHERE backend_type = 'raft_pg node' AND datname = 'plain'")
     echo "INSERT INTO burst VALUES ($2);" | as_user tee "$work/burst.sql" >/dev/null
-    as_user sh -c 'echo $$ >"$0"; exec "$@"' "$work/burst.pid" pgbench -n -M prepared -f "$work/burst.sql" \
-        -c $burst_clients -T 3600 -h "$work/run" -p "${port[$leader]}" -U postgres plain >/dev/null 2>&1 &
+    start_pgbench "$work/burst.pid" "$leader" plain burst $burst_clients
     sleep 3
     for _ in $(seq $burst_rounds); do
         burst_gap "$leader" "$(<"$work/burst.pid")" "$worker"
     done >"$work/gaps"
-    kill -KILL "$(<"$work/burst.pid")"
+    stop_pgbench "$work/burst.pid"
     wait $! 2>/dev/null || true
     [ -s "$work/gaps" ] || die "no burst of $burst_clients commits was complete"
     gap=$(median "$work/gaps" 1)

@@ -334,16 +334,15 @@ execute_placed(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 {
 	if (!has_proposer(event))
 		return;
+	raft_order_placed(node->group, event->u.propose.entries, action->u.placed.n_entries,
+					  action->u.placed.first);
 	for (uint32 i = 0; i < action->u.placed.n_entries; i++)
 	{
 		const RaftEntry *entry = &event->u.propose.entries[i];
 		RaftIndex	index = action->u.placed.first + i;
 
 		if (raft_is_transaction(entry->kind))
-		{
-			raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
 			raft_pace_placed(node, index);
-		}
 		raft_slot_placed(node->group->slots, &entry->origin, index, action->u.placed.term);
 		node->pace.last_own = index;
 	}

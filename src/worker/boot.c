@@ -440,7 +440,7 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 	const RaftNode *node = arg;
 
 	if (entry->origin.node == node->id && raft_order_is_queued(node->group, entry->origin.slot))
-		raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
+		raft_order_placed(node->group, entry, 1, index);
 }
 
 /*

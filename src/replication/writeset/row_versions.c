@@ -57,6 +57,12 @@ XLogReaderRoutine raft_local_wal = {
  */
 #define SMALL_GAP		(4 * XLOG_BLCKSZ)
 
+/*
+ * GetXLogInsertRecPtr() takes the spinlock for which all writers of WAL compete.  So we keep using
+ * a position for this long, at the risk of reading what others have written meanwhile.
+ */
+#define POSITION_MS		10
+
 /* A range of the WAL that begins and ends at record boundaries. */
 typedef struct WalRange
 {
@@ -75,6 +81,9 @@ static List *wal_ranges = NIL;
  * yet.
  */
 static XLogRecPtr next_begin = InvalidXLogRecPtr;
+
+/* Until this time, next_begin is recent enough. */
+static RaftTime recent_until = 0;
 
 /* --- tracking where the transaction's WAL records are --- */
 
@@ -104,16 +113,19 @@ end_wal_range(void)
 void
 raft_versions_skip_others(void)
 {
-	if (RecoveryInProgress())
+	if (RecoveryInProgress() || !raft_crosses(POSITION_MS, raft_now() >= recent_until))
 		return;
 	end_wal_range();
 	next_begin = GetXLogInsertRecPtr();
+	recent_until = raft_deadline_in(raft_threshold(POSITION_MS));
 }
 
 void
 raft_versions_forget(void)
 {
 	wal_ranges = NIL;
+	if (XactLastCommitEnd > next_begin)
+		recent_until = raft_deadline_in(raft_threshold(POSITION_MS));
 	next_begin = Max(next_begin, XactLastCommitEnd);
 }
 

@@ -18,7 +18,7 @@
 extern XLogReaderRoutine raft_local_wal;
 
 /*
- * Records the current WAL position, unless the server is in recovery.  raft_versions_find() and
+ * Records a recent WAL position, unless the server is in recovery.  raft_versions_find() and
  * raft_versions_visit() may read the transaction's WAL to learn which pages it wrote, and can then
  * skip what other processes wrote between its last record and this position.  Call this when the
  * process may be about to write.  These calls affect only the cost of those functions, not their

@@ -73,7 +73,7 @@ raft_held_locks_acquire(const List *locks, bool for_session)
 static bool
 orders_commits(const LOCKTAG *tag)
 {
-	return tag->locktag_type == LOCKTAG_RELATION ? tag->locktag_field2 <= RAFT_COMMIT_LOCKS :
+	return tag->locktag_type == LOCKTAG_RELATION ? tag->locktag_field2 <= RAFT_SEQUENCES_LOCK :
 		tag->locktag_type == LOCKTAG_OBJECT && tag->locktag_field2 == SequenceRelationId;
 }
 

@@ -32,6 +32,12 @@ typedef uint32 RaftCommitLocks;
 #define RAFT_COMMIT_LOCKS_ALL			PG_UINT32_MAX
 
 /*
+ * The OID that lock_for_others() in writeset/sequences.c locks.  Like the commit locks, this is a
+ * relation lock for the sake of the fast path: most commits take it after INSERT ... RETURNING.
+ */
+#define RAFT_SEQUENCES_LOCK				(RAFT_COMMIT_LOCKS + 1)
+
+/*
  * Acquires the heavyweight "commit locks" whose bits are set in "shared" or "exclusive", in that
  * mode (exclusive if set in both), until the end of the transaction. Call this only once per
  * transaction: it takes the locks in ascending order to avoid deadlocks.

@@ -306,9 +306,10 @@ encode_sequence(StringInfo out, Relation sequence, PositionKind kind)
 static void
 lock_for_others(bool sends, bool changes)
 {
+	/* This also accepts invalidations, so that the caller notices a sequence that was dropped. */
 	if (sends || changes)
-		LockDatabaseObject(SequenceRelationId, InvalidOid, 0,
-						   !changes ? RowExclusiveLock : !sends ? ShareLock : ShareRowExclusiveLock);
+		LockRelationOid(RAFT_SEQUENCES_LOCK,
+						!changes ? RowExclusiveLock : !sends ? ShareLock : ShareRowExclusiveLock);
 }
 
 /*

@@ -48,7 +48,8 @@ SHLIB_LINK = -pthread $(filter -lssl -lcrypto,$(LIBS))
 
 # The HTTP server (src/http) needs libmicrohttpd.  Without that, or with WITHOUT_HTTP=1, it is left out.
 ifndef WITHOUT_HTTP
-has_microhttpd := $(shell $(shell $(PG_CONFIG) --cc 2>/dev/null) $(CPPFLAGS) -include microhttpd.h -E -x c /dev/null >/dev/null 2>&1 && echo yes)
+has_microhttpd := $(shell { $(shell $(PG_CONFIG) --cc 2>/dev/null) $(CPPFLAGS) \
+	-include microhttpd.h -E -x c /dev/null; } >/dev/null 2>&1 && echo yes)
 endif
 ifeq ($(has_microhttpd),yes)
 PG_CPPFLAGS += -DUSE_MICROHTTPD

@@ -80,6 +80,18 @@ add_trouble(StringInfo text, const char *trouble)
 		appendStringInfo(text, "%s%s", text->len > 0 ? "; " : "", trouble);
 }
 
+/* Returns the error of the node's last Raft snapshot, if it still needs one; else NULL. */
+static char *
+snapshot_text(RaftGroup *group, const RaftGroupStatus *status)
+{
+	RaftSnapshotStatus snapshot;
+
+	raft_snapshot_get_status(group, &snapshot);
+	return (status->health == RAFT_STUCK || status->commit < snapshot.least) &&
+		snapshot.database == group->database && snapshot.error.sqlstate != 0 ?
+		raft_snapshot_error_text(&snapshot.error) : NULL;
+}
+
 /*
  * Returns a text that lists the problems of a running node, for the column "reason" of
  * raft_state().  If the node worker does not respond, or the group is still being formed, the text
@@ -90,7 +102,7 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 			 int *causes)
 {
 	char	   *awaited = raft_describe_awaited(group);
-	RaftSnapshotStatus snapshot;
+	char	   *failure = snapshot_text(group, status);
 	StringInfoData text;
 
 	if (leadership->stale)
@@ -107,15 +119,11 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
 	add_trouble(&text, applier_text(group, status->health));
-	raft_snapshot_get_status(group, &snapshot);
 	if (raft_applying_worker(group) == RAFT_WORKER_SNAPSHOT)
 		add_trouble(&text, "it is installing a snapshot");
-	if ((status->health == RAFT_STUCK || status->commit < snapshot.least) &&
-		snapshot.database == group->database && snapshot.error.sqlstate != 0)
-	{
-		add_trouble(&text, raft_snapshot_error_text(&snapshot.error));
+	add_trouble(&text, failure);
+	if (failure != NULL)
 		*causes |= RAFT_CAUSE_FAILED_SNAPSHOT;
-	}
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",
@@ -153,7 +161,12 @@ describe_started(RaftNodeState *node)
 		node->status.health = RAFT_HEALTHY;
 	node->state = raft_node_state_name(state, &node->leadership, node->status.health);
 	if (error[0] != '\0')
+	{
+		/* The worker of a node that joins exits with the error of its first Raft snapshot. */
 		node->reason = pstrdup(error);
+		if (state == RAFT_GROUP_STARTING && snapshot_text(group, &node->status) != NULL)
+			node->causes = RAFT_CAUSE_FAILED_SNAPSHOT;
+	}
 	else if (state == RAFT_GROUP_STARTING && raft_group_snapshot_wanted(group))
 		node->reason = "waiting for a snapshot from another member";
 	else if (state == RAFT_GROUP_STARTING)

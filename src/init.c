@@ -48,6 +48,7 @@
 #include "status/status.h"
 #include "twophase/twophase.h"
 #include "util/after_commit.h"
+#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 
@@ -135,6 +136,7 @@ shmem_request(void)
 {
 	raft_settings_fix_sizes();
 	raft_locks_shmem_request();
+	raft_disk_shmem_request();
 	raft_refusals_shmem_request();
 	raft_waiting_shmem_request();
 	raft_primary_only_shmem_request();
@@ -150,6 +152,7 @@ shmem_startup(void)
 {
 	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
 	raft_after_commit_shmem_startup();
+	raft_disk_shmem_startup();
 	raft_refusals_shmem_startup();
 	raft_waiting_shmem_startup();
 	raft_primary_only_shmem_startup();

@@ -1,17 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * growth.c
- *	  Refuses statements that would use up the disk's reserve for WAL.
+ *	  Keeps statements from using up the disk's reserve for WAL.
  *
- * We keep some disk space free so that the server can always write WAL; util/disk_reserve.c says why.  One
- * statement can fill any disk, and PostgreSQL has no hook for the extension of a file.  So while a statement that
- * writes is running, the timer of raft_disk_watch_begin() looks at the disk, and cancels the statement as
- * statement_timeout would.
+ * util/disk_reserve.c says why we keep that reserve.  Every outermost statement runs under a watch,
+ * so the disk watcher can cancel it, however it writes.  We also refuse the usual writes before they
+ * begin, since a short statement ends before the disk watcher sees it.
  *
- * That cancel can hit any code, such as a function that only computes a value.  If its EXCEPTION block took the
- * error for its own, the statement would go on with a wrong value.  So the error remains a cancel, which WHEN OTHERS
- * does not catch, until it leaves the outermost statement; only there do we give it the SQLSTATE of a full disk.  And
- * after a cancel we never stop the timer before the abort, so that the statement fails even if the error is caught.
+ * The cancel can hit any code, such as a function that only computes a value.  If its EXCEPTION
+ * block took the error for its own, the statement would go on with a wrong value.  So the error
+ * remains a cancel, which WHEN OTHERS does not catch, until it leaves the outermost statement; only
+ * there do we give it the SQLSTATE of a full disk.  If it is caught all the same, the statement
+ * fails at its end.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,33 +21,14 @@
 #include "replication/writeset/writeset.h"
 #include "server/group/shared.h"
 #include "session/growth.h"
-#include "session/statement_errors.h"
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
 #include "util/execution.h"
 
-/*
- * True during a commit, which we must not cancel.  The timer can still be active then, since a procedure or CREATE
- * INDEX CONCURRENTLY commits in the middle of its statement.
- */
-static volatile sig_atomic_t is_committing = false;
+static bool watches_statement = false;
 
-/*
- * Returns true if the timer is watching the current statement.  In our workers it may watch the build of an index,
- * which must not end with a statement of the index's functions.
- */
-static bool
-is_watching(void)
-{
-	return !raft_is_worker() && raft_disk_watch_is_active();
-}
-
-/* Returns true if a statement is running that may be canceled.  This is called in a signal handler. */
-static bool
-may_cancel(void)
-{
-	return !is_committing && IsTransactionState() && raft_statement_depth() > 0;
-}
+/* True if the disk watcher has canceled the last statement, and the error does not say so yet. */
+static bool was_canceled = false;
 
 /*
  * Returns true if the client's statement is DROP or TRUNCATE. These free disk space, so we allow them on a nearly
@@ -71,62 +52,103 @@ is_restricted(void)
 	return !raft_is_worker() && raft_shared->main_group != NULL && !is_making_room();
 }
 
+/* Returns true for the statements that can write any amount without an xid. */
+static bool
+writes_without_xid(const Node *statement)
+{
+	return statement != NULL &&
+		(IsA(statement, IndexStmt) || IsA(statement, ReindexStmt) || IsA(statement, VacuumStmt));
+}
+
+void
+raft_growth_require(RaftDiskReserve reserve)
+{
+	if (raft_is_applier())
+		raft_disk_require(RAFT_RESERVE_LAST);
+	if (is_restricted())
+		raft_disk_require(reserve);
+}
+
 /*
- * Refuses REINDEX and DDL if the disk is nearly full.
- *
- * DDL writes little, but a replication slot may retain the WAL of any number of statements.  We require only the
- * smaller reserve for DDL, because the administrator may need DDL to free space.  ALTER SYSTEM is exempt, since it
- * writes no WAL.
+ * DDL writes little, but a replication slot may retain the WAL of any number of statements.  We
+ * require only the smaller reserve for DDL and VACUUM, because the administrator may need them to
+ * free space.  ALTER SYSTEM is exempt, since it writes no WAL.
  */
 void
 raft_growth_before_statement(Node *statement)
 {
 	if (IsA(statement, ReindexStmt))
-		raft_growth_begin(RAFT_RESERVE_GROWTH);
+		raft_growth_require(RAFT_RESERVE_GROWTH);
 	else if (IsTransactionState() && !IsA(statement, AlterSystemStmt) && is_restricted() &&
-			 GetCommandLogLevel(statement) == LOGSTMT_DDL)
+			 (IsA(statement, VacuumStmt) || GetCommandLogLevel(statement) == LOGSTMT_DDL))
 		raft_disk_require(RAFT_RESERVE_LAST);
 }
 
 void
-raft_growth_begin(RaftDiskReserve reserve)
+raft_growth_begin(const Node *utility)
 {
-	if (raft_is_applier())
-		raft_disk_require(RAFT_RESERVE_LAST);
-	if (is_restricted())
-		raft_disk_watch_begin(reserve, may_cancel);
+	was_canceled = false;
+
+	/* COMMIT and ROLLBACK must always be possible. */
+	watches_statement = (utility == NULL || !IsA(utility, TransactionStmt)) && is_restricted();
+
+	/* A statement that is accepted on a low disk, such as DELETE, may use the last reserve. */
+	if (watches_statement)
+		raft_disk_watch_begin(raft_disk_is_low(RAFT_RESERVE_GROWTH) ? RAFT_RESERVE_LAST :
+							  RAFT_RESERVE_GROWTH, writes_without_xid(utility));
 }
 
 void
-raft_growth_end(void)
+raft_growth_end(bool has_failed)
 {
-	if (!is_watching())
-		return;
-	if (raft_disk_watch_has_canceled())
-		ereport(ERROR, (raft_errdisk_is_low()));
-	raft_disk_watch_end();		/* the timer can still fire before this stops it */
+	if (watches_statement)
+		was_canceled |= raft_disk_watch_stop();
+	watches_statement = false;
+
+	/* Nothing has noticed the cancel, or a function has caught it. */
+	if (was_canceled && !has_failed)
+		ereport(ERROR, (errcode(ERRCODE_QUERY_CANCELED), errmsg("canceling statement")));
 }
 
 void
 raft_growth_explain_cancel(void)
 {
-	if (geterrcode() == ERRCODE_QUERY_CANCELED && is_watching() && raft_disk_watch_has_canceled())
+	if (geterrcode() == ERRCODE_QUERY_CANCELED && (was_canceled || raft_disk_watch_is_canceled()))
 		(void) raft_errdisk_is_low();
+	was_canceled = false;
 }
 
 void
 raft_growth_xact_event(XactEvent event)
 {
-	is_committing = event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE;
-	if (is_committing && (raft_disk_watch_has_canceled() || raft_statement_depth() == 0))
-		raft_growth_end();
-	else if (event == XACT_EVENT_ABORT && is_watching())
-		raft_disk_watch_stop();
+	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
+		return;
+	if (raft_disk_watch_suspend())
+		ereport(ERROR, (raft_errdisk_is_low()));
 
 	/*
-	 * A subscription's worker writes its rows without any statement.  capture_write() checks the
-	 * disk for new rows, and we check it at the commit for all other changes.
+	 * A subscription's worker executes no statement that we could refuse.  So we refuse its
+	 * commits, and its start, or each retry would write a little before it is canceled.
 	 */
-	if (is_committing && IsLogicalWorker() && raft_writeset_exist())
-		raft_disk_require(RAFT_RESERVE_GROWTH);
+	if (IsLogicalWorker() && (IsInitProcessingMode() || raft_writeset_exist()))
+		raft_growth_require(RAFT_RESERVE_GROWTH);
+}
+
+void
+raft_growth_after_transaction(bool is_commit)
+{
+	static bool watches_process = false;
+	bool		is_autovacuum = MyBackendType == B_AUTOVAC_WORKER;
+
+	/*
+	 * The workers of subscriptions and of autovacuum write outside of any statement, so we watch
+	 * them from each commit on.  Not after an abort: disable_on_error must be able to take effect.
+	 */
+	if (watches_process)
+		was_canceled = raft_disk_watch_stop();
+	raft_disk_watch_resume();
+	watches_process = is_commit && (is_autovacuum || IsLogicalWorker()) && is_restricted();
+	if (watches_process)
+		raft_disk_watch_begin(is_autovacuum ? RAFT_RESERVE_LAST : RAFT_RESERVE_GROWTH,
+							  is_autovacuum);
 }

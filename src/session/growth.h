@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * growth.h
- *	  Refuses statements that would use up the disk's reserve for WAL.
+ *	  Keeps statements from using up the disk's reserve for WAL.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,32 +13,35 @@
 #include "util/disk_reserve.h"
 
 /*
- * Call this before the current statement writes rows or creates a file.  Raises ERROR 53100 if the disk has
- * less room than the reserve, and makes the statement fail in the same way if that happens while it runs.
+ * Call this before the current statement writes rows or creates a file.  Raises ERROR 53100 if the
+ * disk has less room than the reserve, unless the statement makes room.
  */
-extern void raft_growth_begin(RaftDiskReserve reserve);
+extern void raft_growth_require(RaftDiskReserve reserve);
 
-/*
- * Call this before each utility statement.  Raises ERROR 53100 for REINDEX and for DDL if the disk is nearly full.
- */
+/* Call this before each utility statement.  Refuses DDL and maintenance on a nearly full disk. */
 extern void raft_growth_before_statement(Node *statement);
 
 /*
- * Call this at the end of each outermost statement.  Stops watching the disk.  Raises ERROR 53100 instead if we have
- * requested a cancel because of a full disk, which the statement has not noticed or has caught.
+ * Call these around the execution of an outermost statement, also if that fails; "utility" is NULL
+ * for a query.  In between, the disk watcher cancels the statement if it writes while room is
+ * short.  raft_growth_end() then raises an error, unless "has_failed".
  */
-extern void raft_growth_end(void);
+extern void raft_growth_begin(const Node *utility);
+extern void raft_growth_end(bool has_failed);
 
 /*
- * If the current error is a query cancel that we requested because the disk is nearly full, turns it into ERROR
- * 53100 (disk_full).  Call this in PG_CATCH(), and only when the error leaves the outermost statement.
+ * If the current error is the disk watcher's cancel, turns it into ERROR 53100 (disk_full).  Call
+ * this only when no function can catch the error any more.
  */
 extern void raft_growth_explain_cancel(void);
 
 /*
- * Transaction callback that stops watching the disk.  It must run before raft_commit_xact_event(), because we must
- * not cancel a commit that is waiting for the group.
+ * Transaction callback that suspends the watch.  It must run before raft_commit_xact_event(),
+ * because a commit that is waiting for the group must not be canceled.
  */
 extern void raft_growth_xact_event(XactEvent event);
+
+/* Resumes the watch.  Call this after the last wait that follows a commit or an abort. */
+extern void raft_growth_after_transaction(bool is_commit);
 
 #endif							/* RAFT_SESSION_GROWTH_H */

@@ -120,7 +120,6 @@ raft_statement_xact_event(XactEvent event)
  * Re-throws the current error; call this in a PG_CATCH block.  If the error is leaving an outermost
  * statement that has proposed commands, raises 08007 instead, with the original error as its
  * detail, unless the error is the apply function's result for the statement's only command.
- * A cancel because of a full disk also gets its SQLSTATE here, when it leaves an outermost statement.
  * "context" is the memory context into which the original error is copied.
  */
 static void
@@ -129,7 +128,16 @@ raise_again(MemoryContext context)
 	ErrorData  *error;
 
 	if (depth == 0)
-		raft_growth_explain_cancel();
+	{
+		raft_growth_end(true);
+
+		/*
+		 * A function that the planner or a deferred trigger calls runs outermost statements, too,
+		 * and can catch their errors in a subtransaction.  emit_log() explains the cancel then.
+		 */
+		if (!IsSubTransaction())
+			raft_growth_explain_cancel();
+	}
 	if (depth > 0 || n_proposed == 0 || (n_proposed == 1 && has_failed))
 		PG_RE_THROW();
 
@@ -168,60 +176,51 @@ explain_end(void *arg)
 /* --- hooks that see every statement --- */
 
 /*
- * Increments the nesting depth of statements.  For an outermost statement, also pushes *callback on
- * error_context_stack, with explain_end() as its function.  Call this first in a PG_TRY block,
- * whose end removes the callback again.
+ * Increments the nesting depth of statements.  For an outermost statement, also begins to watch the
+ * disk, and pushes *callback on error_context_stack, with explain_end() as its function.  Call this
+ * first in a PG_TRY block, whose end removes the callback again.  "utility" is NULL for a query.
  */
 static void
-enter_statement(ErrorContextCallback *callback)
+enter_statement(ErrorContextCallback *callback, const Node *utility)
 {
 	if (depth++ > 0)
 		return;
 	*callback = (ErrorContextCallback) {error_context_stack, explain_end, NULL};
 	error_context_stack = callback;
+	raft_growth_begin(utility);
 }
 
 /*
- * Stops watching the disk at the end of an outermost statement.  If that has proposed a command, first fires the
- * deferred triggers and constraints, so that their errors are raised within the statement rather than at the commit.
+ * Decrements the nesting depth of statements.  If an outermost statement "is_complete" and has
+ * proposed a command, first fires the deferred triggers and constraints, so that their errors are
+ * raised within the statement rather than at the commit.
  */
 static void
-end_statement(void)
+leave_statement(bool is_complete)
 {
 	/* an empty ConstraintsSetStmt means SET CONSTRAINTS ALL IMMEDIATE */
-	if (n_proposed > 0 && IsTransactionState())
+	if (depth == 1 && is_complete && n_proposed > 0 && IsTransactionState())
 		AfterTriggerSetState(makeNode(ConstraintsSetStmt));
-	raft_growth_end();
+	if (depth == 1)
+		raft_growth_end(false);
+	depth--;
 }
 
 /*
- * Stops watching the disk after ExecutorRun() of an outermost statement, unless ExecPostprocessPlan() has yet to
- * complete the writes of a WITH clause.  Deferred triggers must not be fired here, because the query is still open.
+ * Executes "call" between enter_statement() and leave_statement().  If it fails, raise_again()
+ * rethrows the error, or replaces it with 08007 if the statement has proposed a command.  This is a
+ * macro because the hooks have different parameters.
  */
-static void
-end_run(const QueryDesc *query)
-{
-	if (!query->plannedstmt->hasModifyingCTE)
-		raft_growth_end();
-}
-
-/*
- * Executes "call" with the nesting depth of statements incremented, and after an outermost statement also
- * "at_its_end".  If either fails, raise_again() rethrows the error, or replaces it with 08007 if the statement has
- * proposed a command.  This is a macro because the hooks have different parameters.
- */
-#define CALL_AS_STATEMENT(call, at_its_end) \
+#define CALL_AS_STATEMENT(call, utility, is_complete) \
 	do { \
 		MemoryContext context = CurrentMemoryContext; \
 		ErrorContextCallback callback; \
 		\
 		PG_TRY(); \
 		{ \
-			enter_statement(&callback); \
+			enter_statement(&callback, utility); \
 			call; \
-			if (depth == 1) \
-				at_its_end; \
-			depth--; \
+			leave_statement(is_complete); \
 		} \
 		PG_CATCH(); \
 		{ \
@@ -234,7 +233,7 @@ end_run(const QueryDesc *query)
 void
 raft_statement_executor_run(ExecutorRun_hook_type next, RAFT_EXECUTOR_RUN_PARAMS)
 {
-	CALL_AS_STATEMENT(next(RAFT_EXECUTOR_RUN_ARGS), end_run(query));
+	CALL_AS_STATEMENT(next(RAFT_EXECUTOR_RUN_ARGS), NULL, false);
 }
 
 /*
@@ -244,11 +243,11 @@ raft_statement_executor_run(ExecutorRun_hook_type next, RAFT_EXECUTOR_RUN_PARAMS
 void
 raft_statement_executor_finish(ExecutorFinish_hook_type next, QueryDesc *query)
 {
-	CALL_AS_STATEMENT(next(query), end_statement());
+	CALL_AS_STATEMENT(next(query), NULL, true);
 }
 
 void
 raft_statement_utility(const RaftUtility *call)
 {
-	CALL_AS_STATEMENT(raft_utility_next(call), end_statement());
+	CALL_AS_STATEMENT(raft_utility_next(call), call->planned->utilityStmt, true);
 }

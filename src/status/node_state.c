@@ -20,7 +20,6 @@
 #include "replication/snapshot/snapshot.h"
 #include "server/group/health.h"
 #include "server/instance/node_label.h"
-#include "server/instance/priority.h"
 #include "server/log/log.h"
 #include "server/proposal/outcome.h"
 #include "status/status.h"

@@ -1,97 +1,213 @@
 /*-------------------------------------------------------------------------
  *
  * disk_reserve.c
- *	  Keeps room for WAL on a disk that the tables are filling.
+ *	  Keeps room for WAL on a disk that is filling up.
  *
- * If a table cannot be extended, its statement fails.  But if there is no room for the next WAL segment,
- * XLogWrite() ends the server with a PANIC, and it does not start again.  The members of a group have the
- * same data, and often equal disks, so that would happen to all of them at once.  Then no leader would be
- * left on which to drop the table.
+ * If a table cannot be extended, its statement fails.  But if there is no room for the next WAL
+ * segment, XLogWrite() ends the server with a PANIC, and it does not start again.  The members of a
+ * group have the same data, and often equal disks, so that would happen to all of them at once.
+ * Then no leader would be left on which to drop the table.
  *
- * So we stop the growth a little earlier.  Sessions stop before appliers do, so that the followers can
- * still apply what the leader has committed.  What we cannot refuse, such as the WAL of the Raft log or
- * of VACUUM, goes into segments that our checkpoints let PostgreSQL recycle.
+ * So we stop the growth a little earlier.  Sessions stop before appliers do, so that the followers
+ * can still apply what the leader has committed.  What we cannot refuse, such as the WAL of the
+ * Raft log, goes into segments that our checkpoints let PostgreSQL recycle.
  *
- * We do nothing if pg_wal has a file system of its own, since the tables then take no room from it.
+ * One statement can fill any disk, and PostgreSQL has no hook for the extension of a file.  So each
+ * process says in shared memory when it may be canceled, and the disk watcher
+ * (server/instance/disk_watcher.c) sends it SIGINT if room gets short.  While there is enough, no
+ * process gets a signal.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
-#include <sys/stat.h>
+#include <glob.h>
+#include <signal.h>
 #include <sys/statvfs.h>
-#include <time.h>
+#include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "common/file_utils.h"
 #include "miscadmin.h"
-#include "postmaster/bgwriter.h"
+#include "storage/fd.h"
+#include "storage/ipc.h"
+#include "storage/proc.h"
+#include "util/cancel_timer.h"
 #include "util/disk_reserve.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
 
-/*
- * Recycled segments make up at most this many bytes of a reserve.  The rest must be free space, because
- * DROP TABLE and checkpoints write other files, too, and a follower may have a segment more than its leader.
- */
-#define MAX_RECYCLED	((uint64) wal_segment_size * 3 / 2)
+#define SHMEM_NAME		"raft_pg_disk"
 
-/* The least time between the checkpoints of release_wal(), and the free space that it wants for one. */
-#define CHECKPOINT_INTERVAL_S	5
-#define CHECKPOINT_BYTES		(1024 * 1024)
+/* For how long raft_disk_require() trusts a measurement that has found enough room. */
+#define TRUST_MS		20
 
-/* The least time between two calls by raft_disk_check_in_timer(); shorter than the interval of any such timer. */
-#define CHECK_PAUSE_MS			5
+/* The names of all temporary files and file sets.  The pid of their creator follows the prefix. */
+#define TEMPORARY_NAME	"/" PG_TEMP_FILES_DIR "/" PG_TEMP_FILE_PREFIX
+#define TEMPORARY_FILES	"{base,pg_tblspc/*/*}" TEMPORARY_NAME "[0-9]*"
 
-/* The state of raft_disk_watch_begin(), which its timeout handler shares. */
-static volatile struct
+/* A process that the disk watcher may cancel.  Each statement writes this, hence the alignment. */
+typedef struct Writer
 {
-	TimeoutId	timer;			/* MAX_TIMEOUTS until it is registered */
-	RaftDiskReserve reserve;	/* the reserve that the timer enforces */
-	bool		(*may_cancel) (void);	/* NULL if a cancel is always allowed */
-	XLogRecPtr	start;			/* the WAL's insert position when the timer was enabled */
-	sig_atomic_t has_canceled;	/* has the timer requested a cancel since then? */
-}			watch = {.timer = MAX_TIMEOUTS};
+	PGPROC	   *process;
+	volatile RaftDiskReserve reserve;	/* RAFT_RESERVE_NONE while it must not be canceled */
+	volatile bool is_known;		/* it is known to write, even without an xid */
+	volatile bool is_canceled;	/* set by the disk watcher, cleared by the process */
+} pg_attribute_aligned(PG_CACHE_LINE_SIZE) Writer;
 
-/*
- * Returns true if at least n recycled WAL segments follow the segment of this position.  They have consecutive
- * numbers, so we look only for the last one.
- */
-static bool
-has_recycled_segments(XLogRecPtr position, int n)
+typedef struct DiskShared
+{
+	pg_atomic_uint32 room;		/* the last result of raft_disk_measure() */
+	pg_atomic_uint64 trusted_until;
+	LWLock	   *lock;			/* held by the disk watcher while it cancels writers */
+	volatile bool is_canceling; /* true meanwhile, so that writers seldom need that lock */
+	Writer		writers[FLEXIBLE_ARRAY_MEMBER]; /* MaxBackends */
+} DiskShared;
+
+#define SHMEM_SIZE	(offsetof(DiskShared, writers) + MaxBackends * sizeof(Writer))
+
+static DiskShared *shared = NULL;
+static Writer *me = NULL;		/* NULL before our first watch */
+
+/* The watches of this process, which publish_watch() copies to "me". */
+static struct
+{
+	int			depth;
+	RaftDiskReserve reserve;
+	bool		is_writer;		/* an argument of raft_disk_watch_begin() said so */
+	bool		has_written;	/* the transaction has called raft_disk_require() */
+	bool		is_suspended;
+}			watch;
+
+void
+raft_disk_shmem_request(void)
+{
+	RequestAddinShmemSpace(SHMEM_SIZE);
+	RequestNamedLWLockTranche(SHMEM_NAME, 1);
+}
+
+void
+raft_disk_shmem_startup(void)
+{
+	bool		found;
+
+	shared = ShmemInitStruct(SHMEM_NAME, SHMEM_SIZE, &found);
+	if (found)
+		return;
+	memset(shared, 0, SHMEM_SIZE);
+	pg_atomic_init_u32(&shared->room, PG_UINT32_MAX);
+	pg_atomic_init_u64(&shared->trusted_until, 0);
+	shared->lock = &GetNamedLWLockTranche(SHMEM_NAME)->lock;
+}
+
+/* --- the room that is left --- */
+
+int64
+raft_disk_free_bytes(const char *path)
+{
+	struct statvfs disk;
+
+	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+		return PG_INT64_MAX;
+	return (int64) (disk.f_bavail * disk.f_frsize);
+}
+
+bool
+raft_disk_has_recycled_segments(int n)
 {
 	char		path[MAXPGPATH];
-	struct stat file;
 	XLogSegNo	segment;
 
-	XLByteToSeg(position, segment, wal_segment_size);
+	/* They have consecutive numbers, so we look only for the last one. */
+	XLByteToSeg(GetXLogInsertRecPtr(), segment, wal_segment_size);
 	XLogFilePath(path, GetWALInsertionTimeLine(), segment + n, wal_segment_size);
-	return stat(path, &file) == 0;
+	return access(path, F_OK) == 0;
 }
 
 /*
- * Returns true if the disk has less room than this reserve.  We count the WAL segments that RemoveOldXlogFiles()
- * has recycled as room.  Otherwise a server whose WAL has once grown into the reserve would never take writes
- * again, since only writing uses these segments up.
+ * The result is the lower of what the WAL's directory and the data directory allow, since a
+ * checkpoint that cannot write to the latter is a PANIC, too.  We do not ask whether they are on one
+ * disk: subvolumes of btrfs and datasets of ZFS share their free space, but not their st_dev.
+ *
+ * Recycled segments count as room.  Otherwise a server whose WAL has once grown into the reserve
+ * would never take writes again, since only writing uses these segments up.
  */
-bool
-raft_disk_is_low(RaftDiskReserve reserve, XLogRecPtr position)
+uint32
+raft_disk_measure(void)
 {
-	uint64		wanted = (uint64) reserve * wal_segment_size;
-	struct statvfs disk;
-	struct stat wal;
-	struct stat data;
-	uint64		available;
+	int64		for_wal = raft_disk_free_bytes(XLOGDIR) / wal_segment_size;
+	int64		data_halves = raft_disk_free_bytes("global") / (wal_segment_size / 2);
+	int64		room = Min(Min(for_wal, data_halves / 2), PG_UINT32_MAX);
 
-	if (statvfs(XLOGDIR, &disk) != 0 || disk.f_blocks == 0)
-		return false;
-	available = (uint64) disk.f_bavail * disk.f_frsize;
-	if (available >= wanted || stat(XLOGDIR, &wal) != 0 || stat(".", &data) != 0 || wal.st_dev != data.st_dev)
-		return false;
-	if (available < wanted - MAX_RECYCLED)
-		return true;
-	return !has_recycled_segments(position, reserve - available / wal_segment_size);
+	/*
+	 * They make up for at most one and a half segments of the data directory, because DROP TABLE
+	 * and checkpoints write other files, too, and a follower may have a segment more than we do.
+	 */
+	for (int n = 1; n <= RAFT_RESERVE_CHECKPOINT && room < RAFT_RESERVE_CHECKPOINT &&
+		 raft_disk_has_recycled_segments(n); n++)
+		room = Min(for_wal + n, (data_halves + Min(2 * n, 3)) / 2);
+	pg_atomic_write_u32(&shared->room, (uint32) room);
+	pg_atomic_write_u64(&shared->trusted_until, raft_deadline_in(TRUST_MS));
+	return (uint32) room;
 }
+
+bool
+raft_disk_is_low(RaftDiskReserve reserve)
+{
+	return pg_atomic_read_u32(&shared->room) < (uint32) reserve;
+}
+
+/* --- the disk watcher's side --- */
+
+/* Returns true if a process has one of these temporary files, on a disk that is low. */
+static bool
+fills_temporary_file(const Writer *writer, const glob_t *files)
+{
+	for (size_t i = 0; i < files->gl_pathc; i++)
+	{
+		const char *path = files->gl_pathv[i];
+		const char *pid = strstr(path, TEMPORARY_NAME) + strlen(TEMPORARY_NAME);
+
+		if (strtol(pid, NULL, 10) == writer->process->pid &&
+			raft_disk_free_bytes(path) < (int64) writer->reserve * wal_segment_size)
+			return true;
+	}
+	return false;
+}
+
+void
+raft_disk_cancel_writers(uint32 room)
+{
+	glob_t		files = {0};
+
+	(void) glob(TEMPORARY_FILES, GLOB_BRACE | GLOB_NOSORT, NULL, &files);
+	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
+	shared->is_canceling = true;
+	pg_memory_barrier();		/* pairs with the one in take_cancel() */
+	for (Writer *writer = shared->writers; writer < shared->writers + MaxBackends; writer++)
+	{
+		RaftDiskReserve reserve = writer->reserve;
+
+		if (reserve == RAFT_RESERVE_NONE)
+			continue;
+		pg_read_barrier();		/* pairs with the one in raft_disk_watch_begin() */
+
+		/* We repeat a cancel until the watch ends, because a function may catch the error. */
+		if (writer->is_canceled ||
+			(room < (uint32) reserve &&
+			 (writer->is_known || TransactionIdIsValid(writer->process->xid) ||
+			  fills_temporary_file(writer, &files))))
+		{
+			writer->is_canceled = true;
+			(void) kill(writer->process->pid, SIGINT);
+		}
+	}
+	pg_memory_barrier();
+	shared->is_canceling = false;
+	LWLockRelease(shared->lock);
+	globfree(&files);
+}
+
+/* --- writers --- */
 
 int
 raft_errdisk_is_low(void)
@@ -99,149 +215,143 @@ raft_errdisk_is_low(void)
 	errcode(ERRCODE_DISK_FULL);
 	errmsg("could not write: No space left on device, except for the reserve for WAL");
 	errdetail("The server would stop if it had no room for the next WAL segment.");
-	errhint("Enlarge the disk, or make room with DROP TABLE or TRUNCATE.  A replication slot or a failing archiver can hold WAL back.");
+	errhint("Enlarge the disk, or make room with DROP TABLE or TRUNCATE.  "
+			"A replication slot or a failing archiver can hold WAL back.");
 	return 0;
 }
 
-/*
- * Asks for a checkpoint after we have refused a write, unless there has just been one.  If a replication slot
- * or the archiver has held the WAL back, only a checkpoint makes room when that is over, and refused writes
- * would never cause one.  On a disk that is completely full, it could end in a PANIC.
- *
- * That checkpoint may recycle all those segments instead of removing them, and no later one removes a segment that
- * has not been used.  So if there are more than the reserve needs, we use one up by switching to the next.
- */
+/* Tells the disk watcher what "watch" says now. */
 static void
-release_wal(void)
+publish_watch(void)
 {
-	struct stat control;
-	struct statvfs disk;
+	if (watch.depth == 0 || watch.is_suspended)
+		return;
+	me->is_known = watch.is_writer || watch.has_written;
+	me->reserve = watch.reserve;
+}
 
-	if (stat(XLOG_CONTROL_FILE, &control) == 0 && time(NULL) - control.st_mtime >= CHECKPOINT_INTERVAL_S &&
-		statvfs(XLOGDIR, &disk) == 0 && (uint64) disk.f_bavail * disk.f_frsize >= CHECKPOINT_BYTES)
+/*
+ * Keeps the disk watcher from canceling this process, until the next publish_watch().  Returns true
+ * if it has done so already, and then withdraws that cancel.
+ */
+static bool
+take_cancel(void)
+{
+	sigset_t	mask;
+
+	if (me == NULL || me->reserve == RAFT_RESERVE_NONE)
+		return false;
+	me->reserve = RAFT_RESERVE_NONE;
+	pg_memory_barrier();
+
+	/* The disk watcher may have read our reserve just before, so let it finish. */
+	if (shared->is_canceling)
 	{
-		if (has_recycled_segments(GetXLogInsertRecPtr(), RAFT_RESERVE_CHECKPOINT))
-			(void) RequestXLogSwitch(false);
-		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
+		LWLockAcquire(shared->lock, LW_SHARED);
+		LWLockRelease(shared->lock);
 	}
+	pg_read_barrier();
+	if (!me->is_canceled)
+		return false;
+	me->is_canceled = false;
+
+	/* Its signal may still be pending; sigprocmask() returns only after the handler has run. */
+	(void) sigprocmask(SIG_BLOCK, NULL, &mask);
+	raft_cancel_withdraw();
+	return true;
 }
 
 void
 raft_disk_require(RaftDiskReserve reserve)
 {
-	static RaftDiskReserve found = RAFT_RESERVE_LAST;
-	static RaftTime found_until = 0;
+	static bool has_measured = false;
 
-	if (reserve <= found && raft_now() < found_until)
-		return;
-	if (raft_disk_is_low(reserve, GetXLogInsertRecPtr()))
+	/*
+	 * The disk watcher measures seldom while there is much room, but another program can take that
+	 * at once.  We also never refuse because of an old result: DROP TABLE may just have made room.
+	 */
+	if (!has_measured || raft_disk_is_low(reserve) ||
+		raft_now() >= pg_atomic_read_u64(&shared->trusted_until))
 	{
-		release_wal();
-		ereport(ERROR, (raft_errdisk_is_low()));
+		has_measured = true;
+		if (raft_disk_measure() < (uint32) reserve)
+			ereport(ERROR, (raft_errdisk_is_low()));
 	}
-	found = reserve;
-	found_until = raft_deadline_in(RAFT_RESERVE_INTERVAL_MS);
+	watch.has_written = true;
+	if (watch.depth > 0)
+		watch.reserve = Max(watch.reserve, Min(reserve, RAFT_RESERVE_GROWTH));
+	publish_watch();
 }
 
-/*
- * Calls is_low(), unless its last call has only just returned.  On a network file system, statvfs() can take longer
- * than a timer's interval.  handle_sig_alarm() returns only when no timeout is due, so without this pause the process
- * would never leave the signal handler.
- */
-bool
-raft_disk_check_in_timer(bool (*is_low) (void))
-{
-	static RaftTime paused_until = 0;
-	bool		result;
-
-	if (raft_now() < paused_until)
-		return false;
-	result = is_low();
-	paused_until = raft_deadline_in(CHECK_PAUSE_MS);
-	return result;
-}
-
-/*
- * Returns true if the disk has less room than the watched reserve.  A signal handler must not call
- * GetXLogInsertRecPtr(), which takes a spinlock, so we use the position of our own last WAL record instead.
- */
-static bool
-is_below_watched_reserve(void)
-{
-	return raft_disk_is_low(watch.reserve, Max(watch.start, ProcLastRecPtr));
-}
-
-/*
- * Timeout handler that requests a query cancel once the disk is low, and again at each further call, because a
- * function may catch the error.
- */
+/* Exit callback that ends all watches, so that no later process with our pid is canceled. */
 static void
-cancel_if_low(void)
+end_watches_at_exit(int code, Datum arg)
 {
-	if ((watch.may_cancel == NULL || watch.may_cancel()) &&
-		(watch.has_canceled || raft_disk_check_in_timer(is_below_watched_reserve)))
-		watch.has_canceled = QueryCancelPending = InterruptPending = true;
+	watch.depth = 0;
+	(void) take_cancel();
+	me = NULL;
 }
 
 void
-raft_disk_watch_begin(RaftDiskReserve reserve, bool (*may_cancel) (void))
+raft_disk_watch_begin(RaftDiskReserve reserve, bool is_writer)
 {
-	raft_disk_require(reserve);
-	if (raft_disk_watch_is_active())
+	if (me == NULL)
 	{
-		watch.reserve = Max(watch.reserve, reserve);
-		return;
+		me = &shared->writers[raft_my_backend_slot()];
+		me->process = MyProc;
+		pg_write_barrier();
+		on_shmem_exit(end_watches_at_exit, (Datum) 0);
 	}
-	if (watch.timer == MAX_TIMEOUTS)
-		watch.timer = RegisterTimeout(USER_TIMEOUT, cancel_if_low);
-	watch.reserve = reserve;
-	watch.may_cancel = may_cancel;
-	watch.start = GetXLogInsertRecPtr();
-	watch.has_canceled = false;
-	enable_timeout_every(watch.timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), RAFT_RESERVE_INTERVAL_MS),
-						 RAFT_RESERVE_INTERVAL_MS);
+	watch.depth++;
+	watch.reserve = Max(watch.reserve, reserve);
+	watch.is_writer |= is_writer;
+	publish_watch();
 }
 
 bool
-raft_disk_watch_is_active(void)
-{
-	return watch.timer != MAX_TIMEOUTS && get_timeout_active(watch.timer);
-}
-
-bool
-raft_disk_watch_has_canceled(void)
-{
-	return watch.has_canceled;
-}
-
-void
 raft_disk_watch_stop(void)
 {
-	disable_timeout(watch.timer, false);
-	if (watch.has_canceled)
-		QueryCancelPending = false;
+	bool		is_canceled = take_cancel();
+
+	Assert(watch.depth > 0);
+
+	/*
+	 * After a cancel, an outer watch rests until the next raft_disk_require().  Its code may handle
+	 * the error, as the applier does by leaving an index unbuilt, and must get the time for that.
+	 */
+	if (--watch.depth == 0 || is_canceled)
+	{
+		watch.reserve = RAFT_RESERVE_NONE;
+		watch.is_writer = false;
+	}
+	publish_watch();
+	return is_canceled;
 }
 
 void
 raft_disk_watch_end(void)
 {
-	raft_disk_watch_stop();
-	if (watch.has_canceled)
+	if (raft_disk_watch_stop())
 		ereport(ERROR, (raft_errdisk_is_low()));
 }
 
-/*
- * Asks for a checkpoint if the disk is low and the WAL has entered a new segment.  By itself, PostgreSQL lets the
- * WAL grow to max_wal_size, whether the disk has room for that or not.
- */
-void
-raft_disk_recycle_wal(XLogRecPtr position)
+bool
+raft_disk_watch_is_canceled(void)
 {
-	static XLogSegNo checked = 0;
+	return me != NULL && me->is_canceled;
+}
 
-	if (XLByteInSeg(position, checked, wal_segment_size))
-		return;
-	XLByteToSeg(position, checked, wal_segment_size);
-	if (raft_disk_is_low(RAFT_RESERVE_CHECKPOINT, position))
-		RequestCheckpoint(CHECKPOINT_FAST);
+bool
+raft_disk_watch_suspend(void)
+{
+	watch.is_suspended = true;
+	return take_cancel();
+}
+
+void
+raft_disk_watch_resume(void)
+{
+	watch.is_suspended = false;
+	watch.has_written = false;
+	publish_watch();
 }

@@ -22,14 +22,13 @@
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
 #include "storage/lmgr.h"
+#include "util/cancel_timer.h"
 #include "util/catch_errors.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
 #include "verify/verify.h"
 
 /* Milliseconds between two looks for processes that wait for our locks. */
@@ -39,18 +38,18 @@
 #define MAX_ATTEMPTS	3
 
 static Oid	checked[2];			/* the index that is being checked, and its table */
-static volatile sig_atomic_t gives_way; /* true once handle_tick() has canceled the check */
 static const char *path = NULL; /* the search path that we have yet to set for the index's
 								 * functions */
 static int	amcheck_level;		/* the GUC nesting level that amcheck opens */
 
-/* Timeout handler: requests a query cancel if the check is in the way of DDL. */
-static void
-handle_tick(void)
+/* Returns true if the check is in the way of DDL.  The timer's signal handler calls this. */
+static bool
+is_in_the_way(void)
 {
-	if (raft_relation_is_awaited(checked[0]) || raft_relation_is_awaited(checked[1]))
-		gives_way = QueryCancelPending = InterruptPending = true;
+	return raft_relation_is_awaited(checked[0]) || raft_relation_is_awaited(checked[1]);
 }
+
+static RaftCancelTimer timer = {.must_cancel = is_in_the_way};
 
 /*
  * Gives the functions of the index that is being checked the search path with which it was built.
@@ -75,18 +74,17 @@ raft_index_check_before_call(void)
 
 /*
  * Runs amcheck on the index as its table's owner, and raises an error if it finds a fault.  Runs in
- * a subtransaction, whose locks it releases; "timer" points to the TimeoutId of handle_tick().
+ * a subtransaction, whose locks it releases.
  */
 static void
-run_amcheck(void *timer)
+run_amcheck(void *unused)
 {
 	PGFunction	check = (PGFunction) load_external_function(RAFT_AMCHECK, "bt_index_check", true, NULL);
 	Relation	table = table_open(checked[1], AccessShareLock);
 	MemoryContext context = raft_context_enter("raft_pg amcheck");
 	RaftSelf	self;
 
-	enable_timeout_every(*(TimeoutId *) timer,
-						 TimestampTzPlusMilliseconds(GetCurrentTimestamp(), WATCH_MS), WATCH_MS);
+	raft_cancel_timer_start(&timer, WATCH_MS);
 	raft_index_become_owner(table, checked[0], &self);
 	amcheck_level = self.guc_level + 1;
 	path = pstrdup(namespace_search_path);
@@ -101,20 +99,15 @@ run_amcheck(void *timer)
 bool
 raft_index_check(Oid index, ErrorData **error)
 {
-	static TimeoutId timer = MAX_TIMEOUTS;
-
-	if (timer == MAX_TIMEOUTS)
-		timer = RegisterTimeout(USER_TIMEOUT, handle_tick);
 	checked[0] = index;
 	checked[1] = IndexGetRelation(index, true);
 	for (int i = 0; i < MAX_ATTEMPTS; i++)
 	{
-		gives_way = false;
-		*error = raft_call_in_subtransaction(run_amcheck, &timer);
-		disable_timeout(timer, false);
+		bool		gives_way;
+
+		*error = raft_call_in_subtransaction(run_amcheck, NULL);
+		gives_way = raft_cancel_timer_stop(&timer);
 		path = NULL;
-		if (gives_way)
-			QueryCancelPending = false; /* the timer's cancel must not hit later work */
 		if (*error == NULL || (*error)->sqlerrcode != ERRCODE_QUERY_CANCELED)
 			break;
 		if (!gives_way)

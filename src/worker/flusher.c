@@ -21,7 +21,6 @@
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
-#include "util/disk_reserve.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
 
@@ -102,7 +101,6 @@ raft_flusher_main(Datum arg)
 			raft_injection_point("flushed");
 			flushed = wanted;
 			raft_group_wake_node(group);
-			raft_disk_recycle_wal(flushed);
 		}
 		timeout = extend_log(group);
 		if (timeout != 0 && raft_group_flush_wanted(group) <= flushed)

@@ -83,7 +83,7 @@ write_block(const RaftProbe *probe)
 	if (ok && fstatvfs(fd, &disk) == 0 && disk.f_blocks > 0 &&
 		(uint64) disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES)
 		error = ENOSPC;
-	if (ok && strcmp(probe->path, XLOGDIR) == 0 && raft_disk_is_low(RAFT_RESERVE_GROWTH, probe->wal_position))
+	if (ok && strcmp(probe->path, XLOGDIR) == 0 && raft_disk_is_low(RAFT_RESERVE_GROWTH))
 		error = ENOSPC;
 	close(fd);
 	return error;
@@ -227,7 +227,6 @@ raft_probe_start(RaftProbe *probe)
 
 	Assert(!probe->running);
 	probe->sync = enableFsync;
-	probe->wal_position = GetXLogInsertRecPtr();
 	probe->running = true;
 	if ((error = raft_thread_start(run_probe, probe)) != 0)
 		probe->running = false;

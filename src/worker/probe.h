@@ -33,7 +33,6 @@ typedef struct RaftProbe
 								 * socket, or NULL */
 	char	   *host;			/* for RAFT_PROBE_POSTMASTER: the TCP host to connect to, or NULL */
 	bool		sync;			/* value of the setting "fsync" when the probe's thread began */
-	XLogRecPtr	wal_position;	/* the WAL's insert position at that time */
 	struct dirent **entries;	/* for RAFT_PROBE_LISTING: the result of scandir(); the caller
 								 * frees it */
 	int			n_entries;		/* length of "entries", which is valid only if this is > 0 */

@@ -57,11 +57,11 @@ owner('CREATE TABLE runaway (pad text); CREATE TABLE orders (id int)');
 
 is( $disk->with_slow_statvfs(sub { owner('CREATE TABLE slow (pad) AS ' . sprintf $rows, 20_000) }),
 	'ok',
-	'a statement ends although each look at the disk outlasts the interval of the timer');
+	'a statement ends although each look at the disk outlasts the interval of the disk watcher');
 is( $disk->with_slow_statvfs(
 		sub { $cluster->outcome(($cluster->others($leader))[0], "SELECT raft_repair('$leader')") }),
 	'ok',
-	'a snapshot is installed although each look at the disk outlasts the interval of the timer');
+	'a snapshot is installed although each look at the disk outlasts the interval of the disk watcher');
 owner('DROP TABLE slow');
 
 # --- many transactions ---
@@ -96,7 +96,7 @@ leave(110);
 	like($outcome, qr/^53100/, 'logical messages get 53100');
 	is(overfull(), '', 'messages leave each server room for WAL');
 
-	# Here the call is not redirected to our own function, as with wal_level = replica.
+	# Here the call is not redirected to our own function.
 	is( $cluster->client($leader, dbname => 'template1')
 		  ->query(q{SELECT pg_logical_emit_message(false, 'outbox', 'x')})->{error}{C},
 		'53100',

@@ -72,14 +72,11 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 	Size		size = toast_raw_datum_size(PG_GETARG_DATUM(1)) + toast_raw_datum_size(PG_GETARG_DATUM(2));
 	Datum		lsn;
 
-	raft_growth_begin(RAFT_RESERVE_GROWTH); /* hooks.c does that only for the original function */
-
 	/*
 	 * A message is a single WAL record, whose insertion cannot be canceled.  So it must fit in
 	 * addition to the reserve.
 	 */
-	if (size >= (Size) wal_segment_size)
-		raft_disk_require((RaftDiskReserve) (RAFT_RESERVE_GROWTH + size / wal_segment_size));
+	raft_growth_require((RaftDiskReserve) (RAFT_RESERVE_GROWTH + size / wal_segment_size));
 	lsn = raft_builtin_original(fcinfo) (fcinfo);
 	if (!raft_keeps_events() || raft_writes_are_local() || !raft_replicates_database())
 		return lsn;

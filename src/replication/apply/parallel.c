@@ -29,6 +29,7 @@
 #include "server/group/workers.h"
 #include "server/instance/launcher.h"
 #include "storage/ipc.h"
+#include "util/disk_reserve.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
@@ -442,6 +443,7 @@ parallel_body(void *arg)
 	SetConfigOption("lock_timeout", psprintf("%d", Min(DeadlockTimeout, MAX_LOCK_WAIT_MS)),
 					PGC_SUSET, PGC_S_OVERRIDE);
 	pgstat_report_activity(STATE_RUNNING, "applying a large transaction");
+	raft_disk_watch_begin(RAFT_RESERVE_LAST, true); /* until we exit */
 	PG_TRY();
 	{
 		apply_transaction(my_group->parallel);

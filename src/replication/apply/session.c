@@ -27,6 +27,7 @@
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
+#include "util/cancel_timer.h"
 #include "util/injection_point.h"
 #include "utils/portal.h"
 
@@ -99,7 +100,7 @@ raft_maintenance_attempt(RaftMaintenanceStep step, const void *arg, const ErrorD
 	}
 	PG_END_TRY();
 	MemoryContextSwitchTo(context);
-	QueryCancelPending = false; /* a cancel that comes too late must not hit other work */
+	raft_cancel_withdraw();		/* a cancel that comes too late must not hit other work */
 	raft_worker_end_if_asked();
 	return error;
 }

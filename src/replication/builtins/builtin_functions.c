@@ -59,6 +59,7 @@ typedef enum Purpose
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
+	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
 	FOR_TWO_PHASE = FOR_STANDBY /* always; see twophase/listing.c */
 } Purpose;
@@ -81,8 +82,8 @@ static const struct
 	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS, F_PG_XACT_STATUS, "xact_status"},
 	{FOR_XIDS, F_TXID_STATUS, "xact_status"},
-	{FOR_DECODING, RAFT_F_EMIT_TEXT, "emit_text"},
-	{FOR_DECODING, RAFT_F_EMIT_BYTEA, "emit_bytea"},
+	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
+	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},
 	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
 	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},

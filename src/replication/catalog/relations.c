@@ -36,6 +36,7 @@
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/catch_errors.h"
+#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/table_storage.h"
@@ -256,6 +257,7 @@ move_file(Form_pg_class form, Oid file_source)
 	Relation	relation = relation_open(file_source, AccessExclusiveLock);
 	RaftRelFile file = choose_file(form);
 
+	raft_disk_require(RAFT_RESERVE_LAST);
 	GetHeapamTableAmRoutine()->relation_copy_data(relation, &file);
 	relation_close(relation, NoLock);
 }

@@ -204,7 +204,8 @@ fill_index(void *arg)
 	 * needs no room, and the applier must get past its DDL to a later DROP TABLE.
 	 */
 	if (raft_is_applier() && RelationGetNumberOfBlocks(task->table) > 0)
-		RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_LAST, raft_index_build(task->table, task->index, info));
+		RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_LAST,
+								 raft_index_build(task->table, task->index, info));
 	else
 		raft_index_build(task->table, task->index, info);
 }

@@ -25,13 +25,12 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "util/assert.h"
+#include "util/cancel_timer.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/syscache.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
 
 /*
  * The time limit given to raft_watchdog_start() is divided into this many ticks of a periodic
@@ -41,37 +40,26 @@
 
 bool		raft_watchdog_watches_calls = false;
 
-static TimeoutId timer = MAX_TIMEOUTS;	/* our timeout; MAX_TIMEOUTS = not registered yet */
 static bool is_armed = false;	/* true from raft_watchdog_start() until raft_watchdog_disarm() */
-static volatile sig_atomic_t ticks = 0; /* ticks of the timer since raft_watchdog_start(); TICKS
-										 * means that the time has run out */
+static volatile sig_atomic_t ticks = 0; /* ticks of the timer since raft_watchdog_start() */
 
-/*
- * Timeout handler: counts a tick, and requests a query cancel once the time has run out, and again
- * at each further tick.  handle_sig_alarm() sets the latch for us.
- */
-static void
-handle_tick(void)
+/* Counts a tick of the timer, and returns true at the last one. */
+static bool
+has_run_out(void)
 {
-	if (ticks < TICKS)
-		ticks++;
-	if (ticks == TICKS)
-		QueryCancelPending = InterruptPending = true;
+	return ticks < TICKS && ++ticks == TICKS;
 }
+
+static RaftCancelTimer timer = {.must_cancel = has_run_out};
 
 void
 raft_watchdog_start(int limit_ms)
 {
-	int			interval = Max(limit_ms / TICKS, 1);
-
 	raft_assert(!is_armed);
-	if (timer == MAX_TIMEOUTS)
-		timer = RegisterTimeout(USER_TIMEOUT, handle_tick);
 	ticks = 0;
 	is_armed = true;
 	if (limit_ms > 0)
-		enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), interval),
-							 interval);
+		raft_cancel_timer_start(&timer, Max(limit_ms / TICKS, 1));
 }
 
 bool
@@ -79,13 +67,10 @@ raft_watchdog_disarm(void)
 {
 	if (!is_armed)
 		return false;
-	disable_timeout(timer, false);
 	is_armed = false;
-	if (ticks == TICKS)
-		QueryCancelPending = false; /* the timer's cancel must not hit later work */
 	if (ShutdownRequestPending)
-		QueryCancelPending = InterruptPending = true;
-	return ticks == TICKS;
+		raft_cancel_request();	/* the function may have caught the cancel of SIGTERM */
+	return raft_cancel_timer_stop(&timer);
 }
 
 void
@@ -105,8 +90,8 @@ raft_watchdog_stop(void)
 void
 raft_watchdog_subxact_abort(void)
 {
-	if (is_armed && (ticks == TICKS || ShutdownRequestPending))
-		QueryCancelPending = InterruptPending = true;
+	if (is_armed && (timer.has_canceled || ShutdownRequestPending))
+		raft_cancel_request();
 }
 
 /* The OIDs of the users' support functions, in CacheMemoryContext; see is_support_function(). */

@@ -116,7 +116,8 @@ fill_index(Relation table, Relation index)
 		raft_assert(!index->rd_index->indisready);
 		RelationTruncate(index, 0);
 	}
-	RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, raft_index_fill(table, RelationGetRelid(index), false));
+	RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_GROWTH,
+							 raft_index_fill(table, RelationGetRelid(index), false));
 	raft_index_set_flags(RelationGetRelid(index), RAFT_FLAGS_READY);
 }
 
@@ -127,7 +128,8 @@ fill_index(Relation table, Relation index)
 static void
 complete_index(Relation table, Oid index)
 {
-	RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, validate_index(RelationGetRelid(table), index, GetActiveSnapshot()));
+	RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_GROWTH,
+							 validate_index(RelationGetRelid(table), index, GetActiveSnapshot()));
 	raft_index_set_flags(index, RAFT_FLAGS_VALID);
 	raft_unbuilt_end(index);
 }

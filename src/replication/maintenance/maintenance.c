@@ -32,6 +32,7 @@
 #include "server/log/log.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "util/cancel_timer.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
@@ -139,7 +140,7 @@ maintenance_body(void *arg)
 
 		ResetLatch(MyLatch);
 		raft_worker_end_if_asked();
-		QueryCancelPending = false; /* ignore a cancel that was meant for an earlier index build */
+		raft_cancel_withdraw();		/* ignore a cancel that was meant for an earlier index build */
 		raft_handle_interrupts();
 
 		/*

@@ -22,14 +22,12 @@
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "replication/snapshot/locks.h"
-#include "storage/ipc.h"
 #include "storage/proc.h"
 #include "util/assert.h"
+#include "util/cancel_timer.h"
 #include "util/injection_point.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
 #include "utils/wait_event.h"
 
 /* The period of the timeout.  All times in this file are in milliseconds, except for RaftTimes. */
@@ -101,21 +99,16 @@ wait_limit(uint32 event)
 }
 
 /*
- * Accounts for one period of the timeout, and requests a query cancel if the job must give way.
+ * Accounts for one period of the timeout, and returns true if the job must give way.
  * Only a user's function takes advisory locks, and watchdog.c limits the time for that.
  */
-static void
-handle_tick(void)
+static bool
+must_give_way(void)
 {
 	RaftMaintaining priority = raft_group_maintaining(attempt.group);
-	uint32		event;
-	const char *type;
+	uint32		event = MyProc->wait_event_info;
+	const char *type = pgstat_get_wait_event_type(event);
 
-	/* proc_exit() leaves the timeout running, even when ProcKill() has cleared MyProc. */
-	if (proc_exit_inprogress)
-		return;
-	event = MyProc->wait_event_info;
-	type = pgstat_get_wait_event_type(event);
 	if (type == NULL || event == (PG_WAIT_LOCK | LOCKTAG_ADVISORY) ||
 		(strcmp(type, "Lock") != 0 && strncmp(type, "Buffer", strlen("Buffer")) != 0))
 		attempt.worked += TICK_MS;
@@ -123,12 +116,11 @@ handle_tick(void)
 		attempt.is_blocked = true;
 	if (priority == RAFT_MAINTAINING_NOTHING ||
 		!raft_reaches(attempt.worked + attempt.waited, SLICE_MS))
-		return;
-	if (attempt.is_blocked || priority < undone ||
+		return false;
+	return attempt.is_blocked || priority < undone ||
 		(priority < raft_group_new_builds(attempt.group) &&
 		 (!raft_reaches(attempt.preemptions, MAX_PREEMPTIONS) ||
-		  raft_group_role(attempt.group) == RAFT_LEADER)))
-		QueryCancelPending = InterruptPending = true;
+		  raft_group_role(attempt.group) == RAFT_LEADER));
 }
 
 /* --- blocked jobs --- */
@@ -205,7 +197,7 @@ ErrorData *
 raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const void *arg,
 				 const ErrorData *failure)
 {
-	static TimeoutId timer = MAX_TIMEOUTS;
+	static RaftCancelTimer timer = {.must_cancel = must_give_way};
 	const Blocked *blocked = search_blocked(job, HASH_FIND);
 	uint32		requests = raft_group_maintenance_wanted(group);
 	int			doublings = 0;
@@ -219,18 +211,14 @@ raft_job_attempt(RaftGroup *group, RaftJob job, RaftMaintenanceStep step, const 
 		doublings = Min(blocked->attempts, MAX_DOUBLINGS);
 	attempt = (Attempt) {.group = group,.requests = requests,.doublings = doublings};
 	attempt.preemptions = blocked != NULL ? blocked->preemptions : 0;
-	if (timer == MAX_TIMEOUTS)
-		timer = RegisterTimeout(USER_TIMEOUT, handle_tick);
 	raft_group_set_maintaining(group, job.priority);
-	enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), TICK_MS),
-						 TICK_MS);
+	raft_cancel_timer_start(&timer, TICK_MS);
 	error = raft_maintenance_attempt(exclude_snapshots, NULL, NULL);
 	if (error == NULL)
 		error = raft_maintenance_attempt(step, arg, failure);
 	LockReleaseSession(DEFAULT_LOCKMETHOD);
-	disable_timeout(timer, false);
+	(void) raft_cancel_timer_stop(&timer);
 	raft_group_set_maintaining(group, RAFT_MAINTAINING_NOTHING);
-	QueryCancelPending = false;
 
 	/* Between its attempts, a job must not prevent VACUUM from removing rows. */
 	raft_assert(!TransactionIdIsValid(MyProc->xid) && !TransactionIdIsValid(MyProc->xmin));

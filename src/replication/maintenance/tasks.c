@@ -171,7 +171,7 @@ execute_vacuum(const List *tasks)
 		(void) GetTopTransactionId();
 		ForceSyncCommit();
 	}
-	ExecVacuum(make_parsestate(NULL), statement, true);
+	RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_LAST, ExecVacuum(make_parsestate(NULL), statement, true));
 }
 
 /*
@@ -231,7 +231,8 @@ execute_task(const void *arg, const ErrorData *unused)
 	raft_session_begin();
 	raft_task_delete(task);
 	if (task->kind == RAFT_TASK_REINDEX)
-		RAFT_CALL_WATCHING_DISK(RAFT_RESERVE_GROWTH, raft_index_rebuild(task->object, task->has_failed));
+		RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_GROWTH,
+								 raft_index_rebuild(task->object, task->has_failed));
 	else if (task->kind == RAFT_TASK_REFRESH)
 		refresh_version(task->object);
 	else if (task->kind == RAFT_TASK_ANALYZE)

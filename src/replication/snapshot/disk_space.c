@@ -8,15 +8,13 @@
  * estimate beforehand what each file system must hold.
  *
  * The estimate can be too low: other programs write too, and a replication slot or a failing
- * archive keeps WAL.  So we also look at the free space during the copy.  A timer does that,
- * because index_build() and its sort offer no hook.
+ * archive keeps WAL.  So the copy also runs under a watch of the disk (util/disk_reserve.c).
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/snapshot/disk_space.h"
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -25,21 +23,17 @@
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/source_connection.h"
 #include "storage/fd.h"
+#include "util/cancel_timer.h"
 #include "util/disk_reserve.h"
 #include "util/threshold.h"
-#include "utils/timeout.h"
-#include "utils/timestamp.h"
 
 #define MEGABYTE		INT64CONST(1048576)
 
-/* The interval at which the free space is checked during the copy. */
-#define INTERVAL_MS		10
+/* The interval at which our progress is published during the copy. */
+#define INTERVAL_MS		100
 
-/*
- * What must stay free on the disks of the WAL and of the data directory: room for the next segment
- * of WAL, and for what a fast disk writes in INTERVAL_MS.
- */
-#define RESERVE			(wal_segment_size + 32 * MEGABYTE)
+/* What must stay free on the disks of the WAL and of the data directory. */
+#define RESERVE			((int64) RAFT_RESERVE_SNAPSHOT * wal_segment_size)
 
 /*
  * Asks the source for the total size of the relations that a snapshot copies or builds, and for the
@@ -62,12 +56,9 @@ typedef struct Disk
 	const char *path;			/* one of its directories */
 	int64		needed;			/* bytes that the snapshot is expected to take */
 	int64		reserve;		/* bytes that must stay free */
-	int64		available;		/* bytes that were free at the last check */
 } Disk;
 
-static List *disks = NIL;		/* Disk; does not change while the timer runs */
-static Disk *volatile full_disk = NULL; /* the disk that the timer has found too full */
-static TimeoutId timer;
+static List *disks = NIL;		/* Disk */
 
 /*
  * Adds "bytes" to what the file system of a directory must hold.  "reserve" counts only for the
@@ -151,77 +142,51 @@ estimate_needs(void)
 		add_need(tablespace_path(GetNextTempTableSpace()), largest, 0);
 }
 
-/*
- * Returns true if a disk has less than "bytes" free beyond its reserve.  Returns false if its file
- * system does not tell.  This makes just one system call, so a signal handler may use it.
- */
-static bool
-is_short_of_space(Disk *disk, int64 bytes)
-{
-	struct statvfs system;
-
-	if (statvfs(disk->path, &system) != 0 || system.f_blocks == 0)
-		return false;
-	disk->available = (int64) system.f_bavail * system.f_frsize;
-	return disk->available < bytes + disk->reserve;
-}
-
-/* Raises the error for a disk that is too full. */
+/* Raises ERROR 53100 if a disk does not have its reserve, and its estimate if "is_beginning". */
 static void
-report_full(const Disk *disk)
+check_disks(bool is_beginning)
 {
-	ereport(ERROR,
-			(errcode(ERRCODE_DISK_FULL),
-			 errmsg("not enough disk space for a snapshot"),
-			 errdetail("It needs about %lld MB on the disk of \"%s\", which has %lld MB free.",
-					   (long long) ((disk->needed + disk->reserve) / MEGABYTE + 1), disk->path,
-					   (long long) (disk->available / MEGABYTE)),
-			 errhint("Free some space or enlarge the disk.  Or, if the other members are a majority, replace this node by an empty server, which needs no room for the old contents.")));
-}
-
-/* Returns true, and sets full_disk, if a disk is down to its reserve. */
-static bool
-find_full_disk(void)
-{
-	foreach_ptr(Disk, disk, disks)
+	foreach_ptr(const Disk, disk, disks)
 	{
-		if (full_disk == NULL && is_short_of_space(disk, 0))
-			full_disk = disk;
+		int64		available = raft_disk_free_bytes(disk->path);
+
+		if (available < disk->reserve + (is_beginning ? disk->needed : 0))
+			ereport(ERROR,
+					(errcode(ERRCODE_DISK_FULL),
+					 errmsg("not enough disk space for a snapshot"),
+					 errdetail("It needs about %lld MB on the disk of \"%s\", which has %lld MB free.",
+							   (long long) ((disk->needed + disk->reserve) / MEGABYTE + 1),
+							   disk->path, (long long) (available / MEGABYTE)),
+					 errhint("Free some space or enlarge the disk.  Or, if the other members are a majority, replace this node by an empty server, which needs no room for the old contents.")));
 	}
-	return full_disk != NULL;
 }
 
-/*
- * Timeout handler: requests a query cancel once a disk is down to its reserve, and again at each
- * further call, because the build of an index catches errors.  Also publishes our progress.
- */
-static void
-check_disks(void)
+/* Publishes our progress from the timer, because index_build() and its sort offer no hook. */
+static bool
+publish_progress(void)
 {
 	raft_progress_count_blocks();
-	if (full_disk != NULL || raft_disk_check_in_timer(find_full_disk))
-		QueryCancelPending = InterruptPending = true;
+	return false;
 }
+
+static RaftCancelTimer timer = {.must_cancel = publish_progress};
 
 void
 raft_disk_space_begin(void)
 {
 	estimate_needs();
-	foreach_ptr(Disk, disk, disks)
-	{
-		if (is_short_of_space(disk, disk->needed))
-			report_full(disk);
-	}
-	timer = RegisterTimeout(USER_TIMEOUT, check_disks);
-	enable_timeout_every(timer, GetCurrentTimestamp(), INTERVAL_MS);
+	check_disks(true);
+	raft_cancel_timer_start(&timer, INTERVAL_MS);
+	raft_disk_watch_begin(RAFT_RESERVE_SNAPSHOT, true);
 }
 
 void
 raft_disk_space_end(void)
 {
-	disable_timeout(timer, false);
-	if (full_disk == NULL)
-		return;
-	QueryCancelPending = false;
-	report_full(full_disk);
+	bool		is_canceled = raft_disk_watch_stop();
+
+	(void) raft_cancel_timer_stop(&timer);
+	check_disks(false);
+	if (is_canceled)
+		ereport(ERROR, (raft_errdisk_is_low()));
 }

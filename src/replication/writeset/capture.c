@@ -24,7 +24,6 @@
 #include "catalog/partition.h"
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
-#include "replication/logicalworker.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated_tables.h"
@@ -32,7 +31,6 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
-#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/lsyscache.h"
@@ -471,13 +469,6 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 		raft_count_captured_row(RelationGetRelid(table));
 	else
 		raft_count_truncate(RelationGetRelid(table));
-
-	/*
-	 * A subscription's worker executes no statement that session/growth.c could watch, and a
-	 * table's initial copy can fill any disk.  So we check the reserve for WAL at each row.
-	 */
-	if (new != NULL && IsLogicalWorker())
-		raft_disk_require(RAFT_RESERVE_GROWTH);
 
 	/*
 	 * An unlogged table can still have capture triggers if an event trigger writes it right after

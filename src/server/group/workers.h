@@ -70,6 +70,7 @@ extern bool raft_worker_has_stale_caches(void);
 extern void raft_handle_interrupts(void);
 
 extern PGDLLEXPORT void raft_launcher_main(Datum arg);
+extern PGDLLEXPORT void raft_disk_watcher_main(Datum arg);
 
 /* The entry points of the other workers.  Their argument is the OID of the database. */
 extern PGDLLEXPORT void raft_node_main(Datum arg);

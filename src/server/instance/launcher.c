@@ -163,27 +163,41 @@ raft_worker_start(RaftGroup *group, RaftWorkerKind kind, uint64 extra)
 							  group->database, kind != RAFT_WORKER_FLUSHER, &extra, sizeof(extra));
 }
 
+/* Registers a worker that the postmaster starts after recovery, and restarts. */
+static void
+register_worker(const char *name, const char *function, int flags, int restart_s)
+{
+	BackgroundWorker worker = {
+		.bgw_flags = BGWORKER_SHMEM_ACCESS | flags,
+		.bgw_start_time = BgWorkerStart_RecoveryFinished,
+		.bgw_restart_time = restart_s,
+		.bgw_library_name = LIBRARY_NAME
+	};
+
+	strlcpy(worker.bgw_name, name, sizeof(worker.bgw_name));
+	strlcpy(worker.bgw_type, name, sizeof(worker.bgw_type));
+	strlcpy(worker.bgw_function_name, function, sizeof(worker.bgw_function_name));
+	RegisterBackgroundWorker(&worker);
+}
+
 void
 raft_launcher_register(RaftGroupWatch watch)
 {
 	static int	configured;
-	BackgroundWorker worker = {0};
 
-	/* Add slots for all our workers; InitializeMaxBackends() has not run yet. */
+	/*
+	 * Add slots for all our workers; InitializeMaxBackends() has not run yet.  The disk watcher
+	 * takes one of the spare ones, since a larger sum would pause a standby that still runs 1.0.
+	 */
 	raft_detach_setting("max_worker_processes", &configured);
 	max_worker_processes += 1 + raft_max_groups * WORKERS_PER_GROUP + RAFT_MAX_INDEX_WORKERS;
 	if (wal_level >= WAL_LEVEL_LOGICAL)
 		max_worker_processes += raft_max_groups;	/* for the slot sync workers */
 
 	watch_groups = watch;
-	strlcpy(worker.bgw_name, "raft_pg launcher", sizeof(worker.bgw_name));
-	strlcpy(worker.bgw_type, "raft_pg launcher", sizeof(worker.bgw_type));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
-	worker.bgw_restart_time = LAUNCHER_RESTART_SECONDS;
-	strlcpy(worker.bgw_library_name, LIBRARY_NAME, sizeof(worker.bgw_library_name));
-	strlcpy(worker.bgw_function_name, "raft_launcher_main", sizeof(worker.bgw_function_name));
-	RegisterBackgroundWorker(&worker);
+	register_worker("raft_pg launcher", "raft_launcher_main", BGWORKER_BACKEND_DATABASE_CONNECTION,
+					LAUNCHER_RESTART_SECONDS);
+	register_worker("raft_pg disk watcher", "raft_disk_watcher_main", 0, 1);
 }
 
 /* Exit callback: gives up the reserved worker slots, and records that the server did not crash. */

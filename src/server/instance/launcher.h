@@ -17,8 +17,8 @@
 typedef RaftTime (*RaftGroupWatch) (void);
 
 /*
- * Registers the launcher as a background worker.  Called from _PG_init().  The launcher will call
- * "watch" whenever it wakes up.
+ * Registers the launcher and the disk watcher as background workers.  Called from _PG_init().  The
+ * launcher will call "watch" whenever it wakes up.
  */
 extern void raft_launcher_register(RaftGroupWatch watch);
 

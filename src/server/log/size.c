@@ -19,7 +19,6 @@
  */
 #include "postgres.h"
 
-#include <sys/statvfs.h>
 
 #include "access/table.h"
 #include "access/xlog.h"
@@ -29,6 +28,7 @@
 #include "storage/latch.h"
 #include "storage/smgr.h"
 #include "storage/standby.h"
+#include "util/disk_reserve.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/rel.h"
@@ -270,12 +270,8 @@ check_disk(RaftRelFile file, BlockNumber blocks)
 {
 	char	   *path = raft_rel_path(file);
 	uint64		needed = (uint64) max_wal_size_mb * 1024 * 1024 + (uint64) blocks * BLCKSZ;
-	struct statvfs disk;
-	uint64		room;
+	uint64		room = raft_disk_free_bytes(path);
 
-	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
-		return;
-	room = (uint64) disk.f_bavail * disk.f_frsize;
 	if (blocks > usual_blocks() && room < needed)
 		ereport(ERROR,
 				(errcode(ERRCODE_DISK_FULL),

@@ -130,6 +130,16 @@ sub resize
 	return $self->set($name, -1_000_000 - $megabytes);
 }
 
+# Like resize(), but from now on the server PANICs if its WAL needs a segment that does not fit.
+sub limit
+{
+	my ($self, $name, $megabytes) = @_;
+
+	PostgreSQL::Test::Utils::append_to_file($self->{cluster}->node($name)->data_dir . '/strict',
+		'');
+	return $self->resize($name, $megabytes);
+}
+
 # Waits until a process is waiting for the disk.
 sub wait_stuck
 {

@@ -8,9 +8,12 @@
  * WAL files wait; the second is the number of waiting processes.  While the first is 2, files
  * of tables cannot grow.  While it is -n, statvfs() reports n MB as free.
  * While it is n > 2, the files in the directory of a database cannot grow beyond n kB together,
- * and statvfs() reports nothing as free, except for pg_wal, so that the log does not take what is left.
+ * and statvfs() reports nothing as free, except for pg_wal and global, so that the log does not take
+ * what is left.
  * While it is -n - SIZED, statvfs() reports what the WAL and the databases leave of a disk of n MB.
- * Without the file there is no effect.  While there is a file "slow_statvfs", statvfs() takes 30 ms.
+ * If there is also a file "strict", no WAL segment can be created beyond that size.
+ * Without the file "disk" there is no effect.
+ * While there is a file "slow_statvfs", statvfs() takes 30 ms.
  *
  *-------------------------------------------------------------------------
  */
@@ -174,7 +177,7 @@ posix_fallocate(int fd, off_t offset, off_t size)
 	return has_room(fd, offset) ? real(fd, offset, size) : ENOSPC;
 }
 
-/* Returns the bytes of all files in and below a directory.  opendir() is not safe in a signal handler. */
+/* Returns the bytes of all files in and below a directory. */
 static int64_t
 used_below(int parent, const char *name)
 {
@@ -198,7 +201,28 @@ used_below(int parent, const char *name)
 	return bytes;
 }
 
-/* Timers call this in a signal handler, though not for the first time. */
+/* Returns the bytes that are left of a disk whose state is -n - SIZED; less than 0 if it is overfull. */
+static int64_t
+bytes_left(int64_t state)
+{
+	return (-state - SIZED) * 1024 * 1024 - used_below(AT_FDCWD, "base") - used_below(AT_FDCWD, "pg_wal");
+}
+
+/* A new WAL segment is written under a temporary name, and then renamed. */
+int
+rename(const char *from, const char *to)
+{
+	int			(*real) (const char *, const char *) =
+		(int (*) (const char *, const char *)) dlsym(RTLD_NEXT, "rename");
+	int64_t		state = find_disk() != NULL ? find_disk()->state : 0;
+
+	if (state >= -SIZED || strstr(from, "xlogtemp") == NULL || access("strict", F_OK) != 0 ||
+		bytes_left(state) >= 0)
+		return real(from, to);
+	errno = ENOSPC;
+	return -1;
+}
+
 int
 statvfs(const char *path, struct statvfs *result)
 {
@@ -213,13 +237,13 @@ statvfs(const char *path, struct statvfs *result)
 		return -1;
 	if (state < -SIZED)
 	{
-		int64_t		left = (-state - SIZED) * 1024 * 1024 - used_below(AT_FDCWD, "base") - used_below(AT_FDCWD, "pg_wal");
+		int64_t		left = bytes_left(state);
 
 		result->f_bavail = left > 0 ? left / result->f_frsize : 0;
 	}
 	else if (state < 0)
 		result->f_bavail = -state * 1024 * 1024 / result->f_frsize;
-	else if (state > IS_FULL && strcmp(path, "pg_wal") != 0)
+	else if (state > IS_FULL && strcmp(path, "pg_wal") != 0 && strcmp(path, "global") != 0)
 		result->f_bavail = 0;
 	return 0;
 }

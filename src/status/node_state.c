@@ -112,7 +112,7 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (status->unavailable[0] != '\0')
 		add_trouble(&text, psprintf(status->is_recovering ? "it could not serve clients a moment ago: %s" :
 									"it cannot serve clients: %s", status->unavailable));
-	if (status->unavailable[0] != '\0' && !status->is_disk_full && raft_server_is_missing_roles())
+	if (status->blames_roles)
 		*causes |= RAFT_CAUSE_WITHOUT_ROLES;
 	if (raft_group_is_adopting(group))
 		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");

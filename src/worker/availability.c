@@ -416,7 +416,7 @@ publish_reason(RaftNode *node, const char *reason)
 {
 	RaftAvailability *state = &node->availability;
 	bool		begins = reason != NULL && !state->has_warned &&
-		!(raft_replicates_server() && state->blames_roles);
+		!(raft_replicates_server() && node->status.blames_roles);
 
 	if (begins)
 		ereport(WARNING,
@@ -444,11 +444,11 @@ check_availability(RaftNode *node, RaftAvailability *state)
 	state->is_calm = published[0] == '\0' && raft_main_group(node->group) != node->group;
 	trouble = find_trouble(node, state);
 	count_check(state, trouble != NULL, node->role == RAFT_LEADER);
-	if (trouble != NULL || published[0] == '\0' || state->blames_roles ||
+	if (trouble != NULL || published[0] == '\0' || node->status.blames_roles ||
 		state->passed >= state->recovery)
 	{
-		state->blames_roles = trouble == NULL && refuses_logins(state);
-		publish_reason(node, !state->blames_roles ? trouble :
+		node->status.blames_roles = trouble == NULL && refuses_logins(state);
+		publish_reason(node, !node->status.blames_roles ? trouble :
 					   "the server is cut off from the Raft group that replicates the roles");
 	}
 	node->status.is_recovering = trouble == NULL && !refuses_logins(state);

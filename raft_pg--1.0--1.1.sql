@@ -3,3 +3,9 @@
 
 -- complain if the script is sourced in psql rather than by ALTER EXTENSION
 \echo Use "ALTER EXTENSION raft_pg UPDATE" to load this file. \quit
+
+CREATE FUNCTION raft.require_room(bytea)
+    RETURNS bytea AS 'MODULE_PATHNAME', 'raft_sql_require_room' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.require_room(bytea)
+    IS 'returns what is to be written to a large object, if the disk has room for it';
+GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()

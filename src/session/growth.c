@@ -4,35 +4,47 @@
  *	  Keeps statements from using up the disk's reserve for WAL.
  *
  * util/disk_reserve.c says why we keep that reserve.  Every outermost statement runs under a watch,
- * so the disk watcher can cancel it, however it writes.  We also refuse the usual writes before they
- * begin, since a short statement ends before the disk watcher sees it.
+ * so the disk watcher can cancel it, however it writes.  We also refuse the usual writes before
+ * they begin, since each retry would write a little before the disk watcher sees it.
  *
  * The cancel can hit any code, such as a function that only computes a value.  If its EXCEPTION
  * block took the error for its own, the statement would go on with a wrong value.  So the error
  * remains a cancel, which WHEN OTHERS does not catch, until it leaves the outermost statement; only
- * there do we give it the SQLSTATE of a full disk.  If it is caught all the same, the statement
- * fails at its end.
+ * there do we give it the SQLSTATE of a full disk.
+ *
+ * It can be caught all the same: by WHEN query_canceled, in other languages, or in a function that
+ * the planner or a deferred trigger calls, whose statements are outermost ones to us.  So after a
+ * cancel, every statement and the commit fail, until the client rolls back.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
+#include "access/detoast.h"
+#include "access/xlog.h"
+#include "catalog/pg_class.h"
 #include "replication/logicalworker.h"
 #include "replication/writeset/writeset.h"
 #include "server/group/shared.h"
+#include "server/tables/protection.h"
 #include "session/growth.h"
 #include "tcop/pquery.h"
 #include "tcop/utility.h"
 #include "util/execution.h"
 
+RAFT_SQL_FUNCTION(raft_sql_require_room);
+
 static bool watches_statement = false;
 
-/* True if the disk watcher has canceled the last statement, and the error does not say so yet. */
+/* True from a cancel by the disk watcher until the client rolls back. */
 static bool was_canceled = false;
 
+/* True if it has canceled the last transaction of a worker, which may report that only now. */
+static bool process_was_canceled = false;
+
 /*
- * Returns true if the client's statement is DROP or TRUNCATE. These free disk space, so we allow them on a nearly
- * full disk, even if their triggers write rows, say to an audit table.
+ * Returns true if the client's statement is DROP or TRUNCATE.  These free disk space, so we allow
+ * them on a full disk.  Their triggers may write rows, as for an audit, while a segment fits.
  */
 static bool
 is_making_room(void)
@@ -43,13 +55,13 @@ is_making_room(void)
 }
 
 /*
- * Returns true if the current statement of this process must leave the disk's reserve for WAL alone.  That applies
- * to all databases of a member's server, since one that is not replicated can fill the disk, too.
+ * Returns true if this process must leave the disk's reserve for WAL alone.  That applies to all
+ * databases of a member's server, since one that is not replicated can fill the disk, too.
  */
 static bool
 is_restricted(void)
 {
-	return !raft_is_worker() && raft_shared->main_group != NULL && !is_making_room();
+	return !raft_is_worker() && raft_shared != NULL && raft_shared->main_group != NULL;
 }
 
 /* Returns true for the statements that can write any amount without an xid. */
@@ -66,7 +78,34 @@ raft_growth_require(RaftDiskReserve reserve)
 	if (raft_is_applier())
 		raft_disk_require(RAFT_RESERVE_LAST);
 	if (is_restricted())
-		raft_disk_require(reserve);
+		raft_disk_require(is_making_room() ? RAFT_RESERVE_SEGMENT : reserve);
+}
+
+/*
+ * raft.require_room(bytea) returns its argument if that fits into a large object.  inv_write() does
+ * not check for interrupts, so the planner puts this around the data of lo_put() and the like.
+ */
+Datum
+raft_sql_require_room(PG_FUNCTION_ARGS)
+{
+	/* The data is written twice: to pg_largeobject, and to the WAL. */
+	Size		size = 2 * toast_raw_datum_size(PG_GETARG_DATUM(0));
+
+	raft_growth_require((RaftDiskReserve) (RAFT_RESERVE_GROWTH + size / wal_segment_size));
+	PG_RETURN_DATUM(PG_GETARG_DATUM(0));
+}
+
+void
+raft_growth_before_read(Oid table)
+{
+	/* With checksums, a reader that sets a hint bit may write the whole page to the WAL. */
+	if (!XLogHintBitIsNeeded() || table < FirstNormalObjectId || !is_restricted())
+		return;
+
+	/* The administrator must be able to ask us what is wrong. */
+	if (!raft_disk_is_low(RAFT_RESERVE_SEGMENT) ||
+		!raft_is_extension_member(RelationRelationId, table))
+		raft_disk_require(RAFT_RESERVE_SEGMENT);
 }
 
 /*
@@ -80,6 +119,7 @@ raft_growth_before_statement(Node *statement)
 	if (IsA(statement, ReindexStmt))
 		raft_growth_require(RAFT_RESERVE_GROWTH);
 	else if (IsTransactionState() && !IsA(statement, AlterSystemStmt) && is_restricted() &&
+			 !is_making_room() &&
 			 (IsA(statement, VacuumStmt) || GetCommandLogLevel(statement) == LOGSTMT_DDL))
 		raft_disk_require(RAFT_RESERVE_LAST);
 }
@@ -87,15 +127,25 @@ raft_growth_before_statement(Node *statement)
 void
 raft_growth_begin(const Node *utility)
 {
-	was_canceled = false;
+	/* ROLLBACK must always be possible, and COMMIT of a DROP TABLE. */
+	if (utility != NULL && IsA(utility, TransactionStmt))
+	{
+		was_canceled &= ((const TransactionStmt *) utility)->kind != TRANS_STMT_ROLLBACK_TO &&
+			((const TransactionStmt *) utility)->kind != TRANS_STMT_ROLLBACK;
+		return;
+	}
+	if (was_canceled)
+		ereport(ERROR, (raft_errdisk_is_low()));
+	watches_statement = is_restricted();
 
-	/* COMMIT and ROLLBACK must always be possible. */
-	watches_statement = (utility == NULL || !IsA(utility, TransactionStmt)) && is_restricted();
-
-	/* A statement that is accepted on a low disk, such as DELETE, may use the last reserve. */
+	/*
+	 * A statement that begins on a low disk is canceled when it has used up another segment, so
+	 * that those can finish which write little or nothing.
+	 */
 	if (watches_statement)
-		raft_disk_watch_begin(raft_disk_is_low(RAFT_RESERVE_GROWTH) ? RAFT_RESERVE_LAST :
-							  RAFT_RESERVE_GROWTH, writes_without_xid(utility));
+		raft_disk_watch_begin(Max(Min(raft_disk_room(), RAFT_RESERVE_GROWTH),
+								  is_making_room() ? RAFT_RESERVE_NONE : RAFT_RESERVE_SEGMENT),
+							  writes_without_xid(utility));
 }
 
 void
@@ -107,15 +157,15 @@ raft_growth_end(bool has_failed)
 
 	/* Nothing has noticed the cancel, or a function has caught it. */
 	if (was_canceled && !has_failed)
-		ereport(ERROR, (errcode(ERRCODE_QUERY_CANCELED), errmsg("canceling statement")));
+		ereport(ERROR, (raft_errdisk_is_low()));
 }
 
 void
 raft_growth_explain_cancel(void)
 {
-	if (geterrcode() == ERRCODE_QUERY_CANCELED && (was_canceled || raft_disk_watch_is_canceled()))
+	if (geterrcode() == ERRCODE_QUERY_CANCELED &&
+		(was_canceled || process_was_canceled || raft_disk_watch_is_canceled()))
 		(void) raft_errdisk_is_low();
-	was_canceled = false;
 }
 
 void
@@ -123,7 +173,7 @@ raft_growth_xact_event(XactEvent event)
 {
 	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
 		return;
-	if (raft_disk_watch_suspend())
+	if (raft_disk_watch_suspend() || was_canceled)
 		ereport(ERROR, (raft_errdisk_is_low()));
 
 	/*
@@ -145,7 +195,8 @@ raft_growth_after_transaction(bool is_commit)
 	 * them from each commit on.  Not after an abort: disable_on_error must be able to take effect.
 	 */
 	if (watches_process)
-		was_canceled = raft_disk_watch_stop();
+		process_was_canceled = raft_disk_watch_stop();
+	was_canceled = false;
 	raft_disk_watch_resume();
 	watches_process = is_commit && (is_autovacuum || IsLogicalWorker()) && is_restricted();
 	if (watches_process)

@@ -14,9 +14,12 @@
 
 /*
  * Call this before the current statement writes rows or creates a file.  Raises ERROR 53100 if the
- * disk has less room than the reserve, unless the statement makes room.
+ * disk has less room than the reserve, unless the statement is to make room.
  */
 extern void raft_growth_require(RaftDiskReserve reserve);
+
+/* Call this before a query reads a table.  Raises ERROR 53100 if that could stop the server. */
+extern void raft_growth_before_read(Oid table);
 
 /* Call this before each utility statement.  Refuses DDL and maintenance on a nearly full disk. */
 extern void raft_growth_before_statement(Node *statement);
@@ -31,7 +34,7 @@ extern void raft_growth_end(bool has_failed);
 
 /*
  * If the current error is the disk watcher's cancel, turns it into ERROR 53100 (disk_full).  Call
- * this only when no function can catch the error any more.
+ * this only when the error leaves the outermost statement, or is reported.
  */
 extern void raft_growth_explain_cancel(void);
 

@@ -450,7 +450,7 @@ void
 raft_read_only_before_call(Oid function)
 {
 	if (is_client && !XactReadOnly &&
-		(function == F_NEXTVAL || function == F_SETVAL_REGCLASS_INT8 || function == F_SETVAL_REGCLASS_INT8_BOOL))
+		raft_changes_sequence(function))
 		confirm_login();
 }
 

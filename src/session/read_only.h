@@ -74,4 +74,9 @@ extern void raft_read_only_check_write(Oid relation);
  */
 extern void raft_read_only_before_large_object(bool is_write);
 
+/* Returns true for nextval() and setval(). */
+#define raft_changes_sequence(function) \
+	((function) == F_NEXTVAL || (function) == F_SETVAL_REGCLASS_INT8 || \
+	 (function) == F_SETVAL_REGCLASS_INT8_BOOL)
+
 #endif							/* RAFT_READ_ONLY_H */

@@ -130,13 +130,7 @@ raise_again(MemoryContext context)
 	if (depth == 0)
 	{
 		raft_growth_end(true);
-
-		/*
-		 * A function that the planner or a deferred trigger calls runs outermost statements, too,
-		 * and can catch their errors in a subtransaction.  emit_log() explains the cancel then.
-		 */
-		if (!IsSubTransaction())
-			raft_growth_explain_cancel();
+		raft_growth_explain_cancel();
 	}
 	if (depth > 0 || n_proposed == 0 || (n_proposed == 1 && has_failed))
 		PG_RE_THROW();

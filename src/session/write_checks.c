@@ -138,5 +138,5 @@ raft_check_large_object_write(void)
 		raft_scope_check_large_object();
 	raft_read_only_before_large_object(true);
 	check_not_read_only(LargeObjectRelationId);
-	raft_growth_require(RAFT_RESERVE_LAST);	/* lo_unlink() comes here, too */
+	raft_growth_require(RAFT_RESERVE_LAST); /* lo_unlink() comes here, too */
 }

@@ -8,6 +8,8 @@
 #ifndef RAFT_CANCEL_TIMER_H
 #define RAFT_CANCEL_TIMER_H
 
+#include <signal.h>
+
 #include "utils/timeout.h"
 
 /* A timer is a static variable, of which its user sets only must_cancel. */

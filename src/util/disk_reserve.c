@@ -43,16 +43,16 @@
 
 /* The names of all temporary files and file sets.  The pid of their creator follows the prefix. */
 #define TEMPORARY_NAME	"/" PG_TEMP_FILES_DIR "/" PG_TEMP_FILE_PREFIX
-#define TEMPORARY_FILES	"{base,pg_tblspc/*/*}" TEMPORARY_NAME "[0-9]*"
+#define TEMPORARY_FILES	"{base,pg_tblspc/[0-9]*/PG_*}" TEMPORARY_NAME "[0-9]*"
 
 /* A process that the disk watcher may cancel.  Each statement writes this, hence the alignment. */
 typedef struct Writer
 {
-	PGPROC	   *process;
+	PGPROC	   *process pg_attribute_aligned(PG_CACHE_LINE_SIZE);
 	volatile RaftDiskReserve reserve;	/* RAFT_RESERVE_NONE while it must not be canceled */
-	volatile bool is_known;		/* it is known to write, even without an xid */
+	volatile RaftDiskReserve announced; /* the part of it that holds even without an xid */
 	volatile bool is_canceled;	/* set by the disk watcher, cleared by the process */
-} pg_attribute_aligned(PG_CACHE_LINE_SIZE) Writer;
+} Writer;
 
 typedef struct DiskShared
 {
@@ -74,7 +74,7 @@ static struct
 	int			depth;
 	RaftDiskReserve reserve;
 	bool		is_writer;		/* an argument of raft_disk_watch_begin() said so */
-	bool		has_written;	/* the transaction has called raft_disk_require() */
+	RaftDiskReserve required;	/* the transaction's largest argument of raft_disk_require() */
 	bool		is_suspended;
 }			watch;
 
@@ -125,8 +125,8 @@ raft_disk_has_recycled_segments(int n)
 
 /*
  * The result is the lower of what the WAL's directory and the data directory allow, since a
- * checkpoint that cannot write to the latter is a PANIC, too.  We do not ask whether they are on one
- * disk: subvolumes of btrfs and datasets of ZFS share their free space, but not their st_dev.
+ * checkpoint that cannot write to the latter is a PANIC, too.  We do not ask whether they are on
+ * one disk: subvolumes of btrfs and datasets of ZFS share their free space, but not their st_dev.
  *
  * Recycled segments count as room.  Otherwise a server whose WAL has once grown into the reserve
  * would never take writes again, since only writing uses these segments up.
@@ -150,10 +150,10 @@ raft_disk_measure(void)
 	return (uint32) room;
 }
 
-bool
-raft_disk_is_low(RaftDiskReserve reserve)
+uint32
+raft_disk_room(void)
 {
-	return pg_atomic_read_u32(&shared->room) < (uint32) reserve;
+	return pg_atomic_read_u32(&shared->room);
 }
 
 /* --- the disk watcher's side --- */
@@ -192,10 +192,9 @@ raft_disk_cancel_writers(uint32 room)
 		pg_read_barrier();		/* pairs with the one in raft_disk_watch_begin() */
 
 		/* We repeat a cancel until the watch ends, because a function may catch the error. */
-		if (writer->is_canceled ||
+		if (writer->is_canceled || room < (uint32) writer->announced ||
 			(room < (uint32) reserve &&
-			 (writer->is_known || TransactionIdIsValid(writer->process->xid) ||
-			  fills_temporary_file(writer, &files))))
+			 (TransactionIdIsValid(writer->process->xid) || fills_temporary_file(writer, &files))))
 		{
 			writer->is_canceled = true;
 			(void) kill(writer->process->pid, SIGINT);
@@ -226,7 +225,7 @@ publish_watch(void)
 {
 	if (watch.depth == 0 || watch.is_suspended)
 		return;
-	me->is_known = watch.is_writer || watch.has_written;
+	me->announced = watch.is_writer ? watch.reserve : Min(watch.required, watch.reserve);
 	me->reserve = watch.reserve;
 }
 
@@ -277,7 +276,7 @@ raft_disk_require(RaftDiskReserve reserve)
 		if (raft_disk_measure() < (uint32) reserve)
 			ereport(ERROR, (raft_errdisk_is_low()));
 	}
-	watch.has_written = true;
+	watch.required = Max(watch.required, reserve);
 	if (watch.depth > 0)
 		watch.reserve = Max(watch.reserve, Min(reserve, RAFT_RESERVE_GROWTH));
 	publish_watch();
@@ -316,8 +315,9 @@ raft_disk_watch_stop(void)
 	Assert(watch.depth > 0);
 
 	/*
-	 * After a cancel, an outer watch rests until the next raft_disk_require().  Its code may handle
-	 * the error, as the applier does by leaving an index unbuilt, and must get the time for that.
+	 * After a cancel, an outer watch rests until the next raft_disk_require().  Its code may
+	 * handle the error, as the applier does by leaving an index unbuilt, and must get the time for
+	 * that.
 	 */
 	if (--watch.depth == 0 || is_canceled)
 	{
@@ -352,6 +352,6 @@ void
 raft_disk_watch_resume(void)
 {
 	watch.is_suspended = false;
-	watch.has_written = false;
+	watch.required = RAFT_RESERVE_NONE;
 	publish_watch();
 }

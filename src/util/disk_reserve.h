@@ -20,6 +20,7 @@ typedef enum RaftDiskReserve
 	RAFT_RESERVE_GROWTH = 4,	/* sessions add no data, and the server should not lead */
 	RAFT_RESERVE_SNAPSHOT = 3,	/* a Raft snapshot gives up */
 	RAFT_RESERVE_LAST = 2,		/* no rows are written, not even by the applier or by DELETE */
+	RAFT_RESERVE_SEGMENT = 1,	/* no table is read if its hint bits are WAL-logged */
 	RAFT_RESERVE_NONE = 0
 } RaftDiskReserve;
 
@@ -37,8 +38,10 @@ extern bool raft_disk_has_recycled_segments(int n);
 /* Looks at the disks, and returns how many more WAL segments fit.  All processes learn that. */
 extern uint32 raft_disk_measure(void);
 
-/* Returns true if the last measurement found less room than this.  A thread may call this. */
-extern bool raft_disk_is_low(RaftDiskReserve reserve);
+/* Returns the last result of raft_disk_measure() in any process.  A thread may call this. */
+extern uint32 raft_disk_room(void);
+
+#define raft_disk_is_low(reserve)	(raft_disk_room() < (uint32) (reserve))
 
 /* For the disk watcher: cancels the writers that must leave more room than the disks have. */
 extern void raft_disk_cancel_writers(uint32 room);
@@ -56,9 +59,9 @@ extern int	raft_errdisk_is_low(void);
 
 /*
  * Lets the disk watcher cancel this process while there is less room than the reserve, until
- * raft_disk_watch_stop().  Unless "is_writer", it does so only if the transaction has an xid, has
- * called raft_disk_require(), or has temporary files on that disk.  Watches can be nested, and then
- * have the largest of their reserves.
+ * raft_disk_watch_stop().  Unless "is_writer", it does so only if the transaction has an xid or
+ * temporary files on that disk, or if raft_disk_require() would now refuse what it has allowed.
+ * Watches can be nested, and then have the largest of their reserves.
  */
 extern void raft_disk_watch_begin(RaftDiskReserve reserve, bool is_writer);
 
@@ -67,7 +70,7 @@ extern void raft_disk_watch_begin(RaftDiskReserve reserve, bool is_writer);
  * caller must then fail, even if nothing has noticed the cancel: its signal may have cut short a
  * system call of a user's function.
  */
-extern pg_nodiscard bool raft_disk_watch_stop(void);
+pg_nodiscard extern bool raft_disk_watch_stop(void);
 
 /* Returns true if raft_disk_watch_stop() would. */
 extern bool raft_disk_watch_is_canceled(void);
@@ -79,7 +82,7 @@ extern void raft_disk_watch_end(void);
  * Suspends all watches until the transaction has ended, since a commit must not be canceled.
  * Returns true like raft_disk_watch_stop().
  */
-extern pg_nodiscard bool raft_disk_watch_suspend(void);
+pg_nodiscard extern bool raft_disk_watch_suspend(void);
 
 /* Resumes the watches after the end of a transaction. */
 extern void raft_disk_watch_resume(void);
@@ -92,11 +95,13 @@ extern void raft_disk_watch_resume(void);
 		{ \
 			call; \
 		} \
-		PG_FINALLY(); \
+		PG_CATCH(); \
 		{ \
 			raft_disk_watch_end(); \
+			PG_RE_THROW(); \
 		} \
 		PG_END_TRY(); \
+		raft_disk_watch_end(); \
 	} while (0)
 
 /* The same for a call that is sure to write much, and so is not even begun on a low disk. */

@@ -127,12 +127,19 @@ is($cluster->differences('a'), '', 'both libraries compute the same checksums');
 
 start_with('c', 'new');
 $snapshots = everywhere($snapshot, 'app');
+
+my $is_guarded = q{SELECT prosupport::oid <> 0 FROM pg_proc WHERE proname = 'lo_put'};
+
+is(everywhere($is_guarded, 'app'), 'f',
+	'until the update, lo_put() is as the old library knows it');
 is($cluster->outcome('a', $update, dbname => $_), 'ok', "the leader updates the database $_")
   foreach @databases;
 is( everywhere($sql_version, @databases),
 	$cluster->value(
 		'a', q{SELECT default_version FROM pg_available_extensions WHERE name = 'raft_pg'}),
 	'each database of each server has the new SQL version');
+is(everywhere($is_guarded, 'app'),
+	't', 'after the update, each server checks the room for lo_put()');
 $cluster->lead('b');
 ok(commits(), 'the updated group commits under another leader');
 

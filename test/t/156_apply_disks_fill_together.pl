@@ -61,7 +61,8 @@ is( $disk->with_slow_statvfs(sub { owner('CREATE TABLE slow (pad) AS ' . sprintf
 is( $disk->with_slow_statvfs(
 		sub { $cluster->outcome(($cluster->others($leader))[0], "SELECT raft_repair('$leader')") }),
 	'ok',
-	'a snapshot is installed although each look at the disk outlasts the interval of the disk watcher');
+	'a snapshot is installed although each look at the disk outlasts the interval of the disk watcher'
+);
 owner('DROP TABLE slow');
 
 # --- many transactions ---
@@ -109,6 +110,46 @@ $disk->resize($_, $size{$_}) foreach $cluster->names;
 $cluster->execute($_, q{SELECT pg_drop_replication_slot('forgotten')}) foreach $cluster->names;
 $cluster->eventually('the group takes writes again when the slot is dropped, without a CHECKPOINT',
 	sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
+
+# Nobody writes here, so only the disk watcher can ask for the checkpoint that gives up the slot.
+$leader = $cluster->wait_leader;
+$cluster->execute($leader, $_)
+  foreach q{SELECT pg_create_physical_replication_slot('capped', true)},
+  (q{SELECT pg_create_restore_point('filler'), pg_switch_wal()}) x 3, 'CHECKPOINT';
+$disk->leave_free($leader, 20);
+$cluster->wait_state($leader, reason => qr/No space left/);
+$cluster->execute($leader, $_)
+  foreach 'ALTER SYSTEM SET max_slot_wal_keep_size = 0', 'SELECT pg_reload_conf()';
+$cluster->becomes(
+	[$leader], q{SELECT wal_status FROM pg_replication_slots},
+	'lost',    'max_slot_wal_keep_size frees a low disk without a CHECKPOINT');
+$disk->go_on($_) foreach $cluster->names;
+$cluster->execute($leader, $_)
+  foreach q{SELECT pg_drop_replication_slot('capped')},
+  'ALTER SYSTEM RESET max_slot_wal_keep_size', 'SELECT pg_reload_conf()';
+
+# --- logical decoding that spills to the disk ---
+
+$leader = $cluster->wait_leader;
+my ($decoding) = $cluster->others($leader);
+
+owner('CREATE TABLE spilled (pad text)');
+$cluster->catch_up;
+$cluster->execute($decoding, q{SELECT pg_create_logical_replication_slot('audit', 'pgoutput')});
+owner('INSERT INTO spilled ' . sprintf $rows, 90_000);
+$cluster->catch_up;
+$cluster->execute($decoding, 'CHECKPOINT');
+$disk->resize($decoding, $disk->used($decoding) + 50);
+like(
+	$cluster->outcome(
+		$decoding, q{SET logical_decoding_work_mem = 64; SELECT count(*) FROM
+		pg_logical_slot_peek_binary_changes('audit', NULL, NULL, 'proto_version', '1', 'publication_names', 'p')}
+	),
+	qr/^57014/,
+	'logical decoding is canceled before its files fill the disk');
+$disk->go_on($decoding);
+$cluster->execute($decoding, q{SELECT pg_drop_replication_slot('audit')});
+owner('DROP TABLE spilled');
 
 # --- one statement ---
 
@@ -212,12 +253,16 @@ foreach my $case (
 	my $before = $cluster->value($small, $files);
 	my $begin  = time;
 
+	# Without this slot, checkpoints could free so much WAL that the index would fit after all.
+	$cluster->execute($small, $_)
+	  foreach 'CHECKPOINT', q{SELECT pg_create_physical_replication_slot('keeping', true)};
 	$disk->resize($small, $disk->used($small) + $megabytes);
 	owner($statement);
 	$cluster->wait_until("$builder to build the index, or to give up",
 		sub { $cluster->value($small, $failures) || $cluster->value($small, $files) ne $before });
 	is($cluster->value($small, $files), $before, "$builder builds no index into the reserve");
 	$disk->go_on($small);
+	$cluster->execute($small, q{SELECT pg_drop_replication_slot('keeping')});
 
 	# A REINDEX is retried after ten times as long as it has taken (tasks.c), which depends on the machine.
 	local $RaftCluster::patience = $RaftCluster::patience + 11 * (time - $begin);

@@ -12,11 +12,15 @@ use RaftPreload;
 use RaftPublisher;
 use Test::More;
 
-# An archiver that fails keeps all WAL, so that checkpoints cannot make up for a writer.
+# An archiver that fails keeps all WAL, so that checkpoints cannot make up for a writer.  With so
+# little WAL otherwise, recycled segments give a writer no room beyond what we leave it.
 my $cluster = RaftDatabases->new(
 	spares   => ['publisher'],
 	settings => {
 		allow_in_place_tablespaces => 'on',
+		max_wal_size               => '32MB',
+		min_wal_size               => '32MB',
+		wal_log_hints              => 'on',     # as with the checksums of PostgreSQL 18
 		archive_mode               => 'on',
 		archive_command            => 'test ! -e archive_is_down' });
 my $disk   = RaftDisk->new($cluster);
@@ -86,7 +90,7 @@ $cluster->define(
 	CREATE TABLE source_1 PARTITION OF source FOR VALUES IN (1);
 	CREATE TABLE source_2 PARTITION OF source FOR VALUES IN (2);
 	INSERT INTO source SELECT 1 FROM generate_series(1, 25000);
-	CREATE FUNCTION current_k() RETURNS int STABLE LANGUAGE sql AS 'SELECT min(k) FROM source'});
+	CREATE FUNCTION current_k() RETURNS int STABLE LANGUAGE sql AS 'SELECT k FROM source LIMIT 1'});
 
 # --- signals ---
 
@@ -120,6 +124,33 @@ is_stopped(
 	"INSERT INTO target $rows WHERE k = current_k()");
 is_stopped(($cluster->others($leader))[0], 'a sort in temporary files', $sort);
 
+# The planner calls this function, so that its query is not nested in the client's.
+owner(
+	$leader, qq{CREATE FUNCTION sorted() RETURNS bigint IMMUTABLE LANGUAGE plpgsql AS
+	\$\$BEGIN RETURN ($sort); EXCEPTION WHEN query_canceled OR disk_full THEN RETURN -1; END\$\$});
+is_stopped(
+	$leader,
+	'a statement whose function catches the cancel while it is planned',
+	'INSERT INTO answers SELECT sorted() > 0');
+
+$client = $cluster->client($leader, user => 'owner');
+$client->run('BEGIN; INSERT INTO answers VALUES (NULL); SAVEPOINT before');
+constrain($leader, 90);
+is(RaftClient::code_of($client->query($sort)) . release($leader),
+	'53100', 'a statement after a savepoint is stopped with the same error');
+$client->run('ROLLBACK TO before; SELECT; COMMIT');
+is($cluster->value($leader, 'SELECT count(*) FROM answers WHERE was_undisturbed IS NULL'),
+	1, 'its transaction can go on from the savepoint');
+$client->close;
+
+# Each retry would otherwise write until the disk watcher sees it.
+owner($leader, 'CREATE SEQUENCE counter');
+$disk->leave_free($leader, 4);
+like(owner($leader, $_), qr/^53100/, "$_ is refused in the last reserve")
+  foreach 'SELECT FROM answers FOR UPDATE', q{SELECT setval('counter', 1)}, 'NOTIFY anybody';
+$disk->go_on($leader);
+$leader = $cluster->wait_leader;
+
 end_unless_extra();
 
 foreach my $name ($cluster->names)
@@ -134,17 +165,23 @@ owner(
 	SELECT string_agg(md5(i::text), '') FROM generate_series(1, 1200000) i GROUP BY i / 50;
 	CREATE TABLE narrow (id int PRIMARY KEY, pad text) WITH (fillfactor = 10);
 	INSERT INTO narrow SELECT generate_series(1, 25000);
+	CREATE TABLE wide AS SELECT repeat('x', 500) pad FROM source;
+	ALTER TABLE wide SET (fillfactor = 10);
 	CREATE UNLOGGED TABLE cache (pad text) WITH (fillfactor = 10)});
+owner(
+	$leader, qq{CREATE TABLE archived (); CREATE FUNCTION archive() RETURNS trigger LANGUAGE plpgsql
+	AS \$\$BEGIN INSERT INTO target $rows; RETURN NULL; END\$\$;
+	CREATE TRIGGER archive BEFORE TRUNCATE ON archived EXECUTE FUNCTION archive()});
 $cluster->catch_up;
 
 my %replicated = (
 	'an INSERT'       => "INSERT INTO target $rows",
-	'an UPDATE'       => q{UPDATE narrow SET pad = repeat('x', 500)},
+	'an UPDATE'       => q{UPDATE narrow SET pad = repeat('x', 900)},
 	'CREATE TABLE AS' => "CREATE TABLE copy WITH (fillfactor = 10) AS $rows",
-	'a rewrite'       => 'ALTER TABLE big ADD n float DEFAULT random()',
+	'a rewrite'       => 'ALTER TABLE wide ADD n float DEFAULT random()',
 	'SET TABLESPACE'  => 'ALTER TABLE big SET TABLESPACE roomy',
 	'a large object'  =>
-	  q{SELECT count(lo_from_bytea(0, sha512(pad::bytea) || pad::bytea || reverse(pad)::bytea)) FROM (TABLE big LIMIT 20000) b},
+	  q{SELECT count(lo_from_bytea(0, sha512(pad::bytea) || pad::bytea || reverse(pad)::bytea)) FROM (TABLE big LIMIT 8000) b},
 );
 my %others = (
 	'a materialized view'       => "CREATE MATERIALIZED VIEW copy WITH (fillfactor = 10) AS $rows",
@@ -156,6 +193,9 @@ my %others = (
 	'VACUUM FULL'               => 'VACUUM FULL big',
 	'a procedure that commits'  =>
 	  "DO \$\$BEGIN FOR i IN 1..100 LOOP INSERT INTO target $rows LIMIT 250; COMMIT; END LOOP; END\$\$",
+	'a trigger of TRUNCATE' => 'TRUNCATE archived',
+	'one large lo_put()'    =>
+	  q{SELECT lo_put(lo_create(0), 0, string_agg(pad::bytea, '')) FROM big, generate_series(1, 2)},
 	'one large message'    => q{SELECT pg_logical_emit_message(false, 'p', repeat('x', 150000000))},
 	'a series of messages' =>
 	  q{SELECT count(pg_logical_emit_message(false, 'p', repeat('x', 8000))) FROM source},);
@@ -166,6 +206,16 @@ foreach my $writer (sort keys %writers)
 	is_stopped($leader, $writer, $writers{$writer});
 	owner($leader, 'DROP INDEX IF EXISTS interrupted; TRUNCATE target, cache');
 }
+
+# Nobody has read these rows yet, so their hint bits are not set.
+owner($leader, 'CREATE TABLE unread (pad text)');
+owner($leader, q{INSERT INTO unread SELECT repeat('x', 1000) FROM source}) foreach 1 .. 3;
+$cluster->execute($leader, 'CHECKPOINT');
+constrain($leader, 24);
+is(substr(owner($leader, 'SELECT count(*) FROM unread'), 0, 5) . release($leader),
+	'53100', 'a query whose hint bits fill the WAL is stopped, without a PANIC');
+$leader = $cluster->wait_leader;
+owner($leader, 'DROP TABLE unread');
 
 # --- a subscription into an unlogged table, which has no trigger of ours ---
 
@@ -197,22 +247,27 @@ foreach my $writer (sort keys %replicated)
 	$cluster->catch_up;
 	constrain($small, 70);
 	owner($leader, $replicated{$writer});
-	$cluster->wait_until(
-		"the follower to give up on $writer",
+	my $end     = $cluster->state($leader)->{commit_index};
+	my $outcome = $cluster->wait_until(
+		"the follower to apply $writer, or to give up",
 		sub {
-			slurp_file($cluster->node($small)->logfile) =~ /PANIC/
-			  || ($cluster->state($small)->{reason} // '') =~ /No space left/
-			  && $cluster->state($small)->{state} eq 'stuck';
+			my $state = $cluster->state($small);
+
+			return 'PANIC' if slurp_file($cluster->node($small)->logfile) =~ /PANIC/;
+			return 'applied' if ($state->{applied_index} // 0) >= $end;
+			return ($state->{reason} // '') =~ /applier.*No space left/ && 'stopped';
 		});
-	is(release($small), '', "a follower that applies $writer stops without a PANIC")
-	  or BAIL_OUT('the server is down');
+
+	is($outcome . release($small),
+		'stopped', "a follower that applies $writer stops, without a PANIC")
+	  or BAIL_OUT('the server may be down');
 	ok($cluster->catch_up, "that follower applies $writer when it has room");
 	owner($leader, 'TRUNCATE target; DROP TABLE IF EXISTS copy');
 }
 
 # --- an archive that works again ---
 
-owner($leader, 'DROP TABLE big, narrow');
+owner($leader, 'DROP TABLE big, narrow, wide');
 $cluster->catch_up;
 
 my $unavailable = q{SELECT count(*) FROM raft_check() WHERE problem = 'unavailable'};

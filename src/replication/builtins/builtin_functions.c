@@ -33,6 +33,7 @@
 #include "replication/builtins/xids.h"
 #include "replication/writeset/events.h"
 #include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/acl.h"
@@ -59,6 +60,7 @@ typedef enum Purpose
 	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
+	FOR_ROOM = 8,				/* from SQL version 1.1 on; see raft_sql_require_room() */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
 	FOR_TWO_PHASE = FOR_STANDBY /* always; see twophase/listing.c */
@@ -84,6 +86,9 @@ static const struct
 	{FOR_XIDS, F_TXID_STATUS, "xact_status"},
 	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
 	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},
+	{FOR_ROOM, F_LO_FROM_BYTEA, "require_room"},
+	{FOR_ROOM, F_LO_PUT, "require_room"},
+	{FOR_ROOM, F_LOWRITE, "require_room"},
 	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
 	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
@@ -193,7 +198,8 @@ set_support(int purposes)
 void
 raft_builtins_replace(bool replace)
 {
-	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0));
+	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0) |
+				(raft_sql_version() > 0 ? FOR_ROOM : 0));
 }
 
 /*
@@ -318,6 +324,14 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 			break;
 		}
 		call = copyObjectImpl(request->fcall);
+		if (replacements[i].purpose == FOR_ROOM)
+		{
+			/* The call remains, but the data, its last argument, passes through our function. */
+			llast(call->args) = makeFuncExpr(find_function(replacements[i].name), BYTEAOID,
+											 list_make1(llast(call->args)), InvalidOid, InvalidOid,
+											 COERCE_EXPLICIT_CALL);
+			PG_RETURN_POINTER(call);
+		}
 		call->funcid = find_function(replacements[i].name);
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 

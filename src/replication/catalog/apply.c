@@ -25,6 +25,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_crc32c.h"
+#include "replication/builtins/builtin_functions.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/privileges.h"
 #include "replication/catalog/store.h"
@@ -418,8 +419,10 @@ store_rows(RaftCatalogApply *state)
 	/* Do not apply an update of raft_pg to a version that this library does not support. */
 	foreach_ptr(RaftRow, row, state->new)
 	{
-		if (row->catalog->oid == ExtensionRelationId)
-			raft_tables_check();
+		if (row->catalog->oid != ExtensionRelationId)
+			continue;
+		raft_tables_check();
+		raft_builtins_replace(raft_xid_functions_are_replaced());	/* an update may add some */
 	}
 	raft_injection_point("catalog_rows_stored");
 }

@@ -22,6 +22,7 @@
 #include "catalog/pg_class.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/builtins/builtin_functions.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/twophase_hooks.h"
 #include "replication/snapshot/locks.h"
@@ -217,6 +218,8 @@ raft_update_utility(const RaftUtility *call)
 	/* Other nodes would refuse the entry if a table is not as the library expects, and so stop. */
 	if (is_update)
 		raft_tables_check();
+	if (relations != NIL)
+		raft_builtins_replace(raft_xid_functions_are_replaced());	/* the script may add some */
 
 	/* Keep only those of our locks that the script has also taken. */
 	foreach_oid(relation, relations)

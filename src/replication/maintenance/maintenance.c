@@ -140,7 +140,7 @@ maintenance_body(void *arg)
 
 		ResetLatch(MyLatch);
 		raft_worker_end_if_asked();
-		raft_cancel_withdraw();		/* ignore a cancel that was meant for an earlier index build */
+		raft_cancel_withdraw(); /* ignore a cancel that was meant for an earlier index build */
 		raft_handle_interrupts();
 
 		/*

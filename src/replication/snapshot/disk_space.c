@@ -154,10 +154,13 @@ check_disks(bool is_beginning)
 			ereport(ERROR,
 					(errcode(ERRCODE_DISK_FULL),
 					 errmsg("not enough disk space for a snapshot"),
-					 errdetail("It needs about %lld MB on the disk of \"%s\", which has %lld MB free.",
+					 errdetail("It needs about %lld MB on the disk of \"%s\", "
+							   "which has %lld MB free.",
 							   (long long) ((disk->needed + disk->reserve) / MEGABYTE + 1),
 							   disk->path, (long long) (available / MEGABYTE)),
-					 errhint("Free some space or enlarge the disk.  Or, if the other members are a majority, replace this node by an empty server, which needs no room for the old contents.")));
+					 errhint("Free some space or enlarge the disk.  Or, if the other members "
+							 "are a majority, replace this node by an empty server, "
+							 "which needs no room for the old contents.")));
 	}
 }
 

@@ -3,13 +3,16 @@
  * disk_watcher.c
  *	  The disk watcher: cancels writers and frees WAL when the server's disks get short of room.
  *
- * util/disk_reserve.c says why we keep a reserve, and which processes may be canceled.  There is one
- * disk watcher for each server.  It is not a part of the launcher, because statvfs() can hang.  It
- * has to poll, since no event says that a disk fills up or has room again.
+ * util/disk_reserve.c says why we keep a reserve, and which processes may be canceled.  There is
+ * one disk watcher for each server.  It is not a part of the launcher, because statvfs() can hang.
+ * It has to poll, since no event says that a disk fills up or has room again.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
+
+#include <glob.h>
+#include <signal.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -33,22 +36,58 @@
 #define RELEASE_INTERVAL_MS	1000
 #define CHECKPOINT_BYTES	(INT64CONST(1024) * 1024)
 
-/* Returns true if a replication slot needs WAL from before this position. */
-static bool
-slot_precedes(XLogRecPtr position)
+/* Returns a copy of an element of ReplicationSlotCtl. */
+static ReplicationSlot
+read_slot(int i)
 {
-	bool		result = false;
+	ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+	ReplicationSlot copy;
 
+	SpinLockAcquire(&slot->mutex);
+	copy = *slot;
+	SpinLockRelease(&slot->mutex);
+	return copy;
+}
+
+/*
+ * Cancels logical decoding that has spilled transactions to the disk.  A WAL sender does that
+ * outside of any statement, and without an xid.
+ */
+static void
+cancel_spilling(void)
+{
 	for (int i = 0; i < max_replication_slots; i++)
 	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+		ReplicationSlot slot = read_slot(i);
+		int			pid = slot.in_use ? raft_replication_slot_pid(&slot) : 0;
+		char		pattern[MAXPGPATH];
+		glob_t		files = {0};
 
-		SpinLockAcquire(&slot->mutex);
-		result |= slot->in_use && slot->data.restart_lsn != InvalidXLogRecPtr &&
-			slot->data.restart_lsn < position;
-		SpinLockRelease(&slot->mutex);
+		snprintf(pattern, sizeof(pattern), "pg_replslot/%s/xid-*.spill", NameStr(slot.data.name));
+		if (pid != 0 && glob(pattern, GLOB_NOSORT, NULL, &files) == 0 && kill(pid, SIGINT) == 0)
+			ereport(LOG,
+					(errcode(ERRCODE_DISK_FULL),
+					 errmsg("canceling process %d, whose logical decoding fills the disk", pid)));
+		globfree(&files);
 	}
-	return result;
+}
+
+/* Returns true if a checkpoint would keep this WAL segment for a replication slot. */
+static bool
+is_kept_for_slot(XLogSegNo segment, XLogSegNo current)
+{
+	if (max_slot_wal_keep_size_mb >= 0 &&
+		segment + XLogMBVarToSegs(max_slot_wal_keep_size_mb, wal_segment_size) < current)
+		return false;
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		ReplicationSlot slot = read_slot(i);
+
+		if (slot.in_use && slot.data.restart_lsn != InvalidXLogRecPtr &&
+			slot.data.restart_lsn / wal_segment_size <= segment)
+			return true;
+	}
+	return false;
 }
 
 /*
@@ -87,7 +126,7 @@ release_wal(XLogSegNo current)
 			(void) RequestXLogSwitch(false);
 	}
 	else if (!(XLogArchivingActive() && XLogArchiveIsBusy(oldest)) &&
-			 !slot_precedes((segment + 1) * wal_segment_size))
+			 !is_kept_for_slot(segment, current))
 		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE);
 }
 
@@ -101,6 +140,10 @@ defend_reserve(uint32 room)
 
 	if (room < RAFT_RESERVE_GROWTH)
 		raft_disk_cancel_writers(room);
+
+	/* This is late, because the consumer may be just what lets a slot give up its WAL. */
+	if (raft_disk_free_bytes("pg_replslot") < (int64) RAFT_RESERVE_LAST * wal_segment_size)
+		cancel_spilling();
 
 	/* On a disk that is completely full, a checkpoint could end in a PANIC. */
 	if (raft_disk_free_bytes("global") < CHECKPOINT_BYTES)

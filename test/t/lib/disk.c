@@ -8,8 +8,8 @@
  * WAL files wait; the second is the number of waiting processes.  While the first is 2, files
  * of tables cannot grow.  While it is -n, statvfs() reports n MB as free.
  * While it is n > 2, the files in the directory of a database cannot grow beyond n kB together,
- * and statvfs() reports nothing as free, except for pg_wal and global, so that the log does not take
- * what is left.
+ * and statvfs() reports nothing as free, except for pg_wal and global, so that the log does not
+ * take what is left.
  * While it is -n - SIZED, statvfs() reports what the WAL and the databases leave of a disk of n MB.
  * If there is also a file "strict", no WAL segment can be created beyond that size.
  * Without the file "disk" there is no effect.
@@ -201,11 +201,12 @@ used_below(int parent, const char *name)
 	return bytes;
 }
 
-/* Returns the bytes that are left of a disk whose state is -n - SIZED; less than 0 if it is overfull. */
+/* Returns the bytes that are left of a disk whose state is -n - SIZED; below 0 if overfull. */
 static int64_t
 bytes_left(int64_t state)
 {
-	return (-state - SIZED) * 1024 * 1024 - used_below(AT_FDCWD, "base") - used_below(AT_FDCWD, "pg_wal");
+	return (-state - SIZED) * 1024 * 1024 - used_below(AT_FDCWD, "base") -
+		used_below(AT_FDCWD, "pg_wal") - used_below(AT_FDCWD, "pg_replslot");
 }
 
 /* A new WAL segment is written under a temporary name, and then renamed. */

@@ -24,6 +24,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "replication/logicalworker.h"
+#include "replication/slot.h"
 #include "replication/writeset/writeset.h"
 #include "server/group/shared.h"
 #include "server/tables/protection.h"
@@ -82,17 +83,29 @@ raft_growth_require(RaftDiskReserve reserve)
 }
 
 /*
- * raft.require_room(bytea) returns its argument if that fits into a large object.  inv_write() does
- * not check for interrupts, so the planner puts this around the data of lo_put() and the like.
+ * Raises ERROR 53100 unless so many bytes fit into a large object, and once more into the WAL.  We
+ * must know that beforehand, because inv_write() does not check for interrupts.
  */
+static void
+require_large_object(Size bytes)
+{
+	raft_growth_require((RaftDiskReserve) (RAFT_RESERVE_GROWTH + 2 * bytes / wal_segment_size));
+}
+
+/* raft.require_room(bytea): the planner puts this around the data of lo_put() and the like. */
 Datum
 raft_sql_require_room(PG_FUNCTION_ARGS)
 {
-	/* The data is written twice: to pg_largeobject, and to the WAL. */
-	Size		size = 2 * toast_raw_datum_size(PG_GETARG_DATUM(0));
-
-	raft_growth_require((RaftDiskReserve) (RAFT_RESERVE_GROWTH + size / wal_segment_size));
+	require_large_object(toast_raw_datum_size(PG_GETARG_DATUM(0)));
 	PG_RETURN_DATUM(PG_GETARG_DATUM(0));
+}
+
+void
+raft_growth_before_large_object(void)
+{
+	/* A fast-path call, as by libpq's lo_write(), is not planned.  Its data is in the message. */
+	require_large_object(ActivePortal == NULL && MessageContext != NULL ?
+						 MemoryContextMemAllocated(MessageContext, false) : 0);
 }
 
 void
@@ -163,8 +176,10 @@ raft_growth_end(bool has_failed)
 void
 raft_growth_explain_cancel(void)
 {
+	/* The disk watcher cancels logical decoding without a watch, and so leaves no mark. */
 	if (geterrcode() == ERRCODE_QUERY_CANCELED &&
-		(was_canceled || process_was_canceled || raft_disk_watch_is_canceled()))
+		(was_canceled || process_was_canceled || raft_disk_watch_is_canceled() ||
+		 (MyReplicationSlot != NULL && raft_disk_is_low(RAFT_RESERVE_GROWTH))))
 		(void) raft_errdisk_is_low();
 }
 

@@ -18,6 +18,9 @@
  */
 extern void raft_growth_require(RaftDiskReserve reserve);
 
+/* Call this before a function writes data to a large object.  Is like raft_growth_require(). */
+extern void raft_growth_before_large_object(void);
+
 /* Call this before a query reads a table.  Raises ERROR 53100 if that could stop the server. */
 extern void raft_growth_before_read(Oid table);
 

@@ -85,9 +85,10 @@ RaftLoad::check($cluster, $history);
 foreach my $name ($cluster->names)
 {
 	my $workers = join ' ',
-	  sort map { title($_) =~ /raft_pg (\w+)/ ? $1 : () }
+	  sort map { title($_) =~ /raft_pg (disk watcher|\w+)/ ? $1 : () }
 	  RaftProcesses::children_of($cluster->node($name)->{_pid});
-	is($workers, 'applier flusher launcher node', "$name has each of its workers once");
+	is($workers, 'applier disk watcher flusher launcher node',
+		"$name has each of its workers once");
 }
 
 done_testing();

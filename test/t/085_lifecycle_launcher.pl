@@ -68,8 +68,9 @@ sub take_slot
 
 $cluster->borrow_index_slots('a');
 
-# This leaves enough for the launcher, one group with its spare slot, and another parallel query.
-take_slot() foreach 1 .. 5;
+# This leaves enough for the launcher, the disk watcher, one group with its spare slot, and another
+# parallel query.
+take_slot() foreach 1 .. 4;
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'a group runs');
 $node->safe_psql('second', 'SELECT raft_start()');

@@ -291,7 +291,7 @@ $cluster->wait_until('the idle group', sub { workers('notifier|maintenance') == 
 $cluster->wait_until('the wide query', sub { workers('parallel worker') == 67 });
 start_queries();
 is(workers('parallel worker'),
-	67 + 2, 'parallel queries get all background workers but a spare one');
+	67 + 1, 'parallel queries get all background workers but a spare one');
 
 $admin->value(
 	q{SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity

@@ -207,6 +207,20 @@ foreach my $writer (sort keys %writers)
 	owner($leader, 'DROP INDEX IF EXISTS interrupted; TRUNCATE target, cache');
 }
 
+# This is the message of libpq's lo_write(), for which nothing is planned.
+$client = $cluster->client($leader, user => 'owner');
+$client->run('BEGIN');
+my $lowrite    = $client->value(q{SELECT 'lowrite'::regproc::oid});
+my $descriptor = $client->value('SELECT lo_open(lo_create(0), 131072)');
+my $data       = $client->value('SELECT pad FROM big LIMIT 1') x 40_000;
+
+constrain($leader, 90);
+$client->send_message('F', pack('N n n n N N N/a n', $lowrite, 1, 1, 2, 4, $descriptor, $data, 0));
+is(RaftClient::code_of($client->answer) . release($leader),
+	'53100', 'one large lo_write() of a client is stopped, without a PANIC');
+$client->close;
+$leader = $cluster->wait_leader;
+
 # Nobody has read these rows yet, so their hint bits are not set.
 owner($leader, 'CREATE TABLE unread (pad text)');
 owner($leader, q{INSERT INTO unread SELECT repeat('x', 1000) FROM source}) foreach 1 .. 3;

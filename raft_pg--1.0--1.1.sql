@@ -8,4 +8,17 @@ CREATE FUNCTION raft.require_room(bytea)
     RETURNS bytea AS 'MODULE_PATHNAME', 'raft_sql_require_room' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.require_room(bytea)
     IS 'returns what is to be written to a large object, if the disk has room for it';
+
+-- Revokes what ALTER DEFAULT PRIVILEGES in this database has granted.
+DO $$
+DECLARE
+    holder regrole;
+BEGIN
+    FOR holder IN SELECT grantee FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
+        WHERE oid = 'raft.require_room'::regproc AND grantee NOT IN (0, proowner)
+    LOOP
+        EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION raft.require_room FROM %s', holder);
+    END LOOP;
+END
+$$;
 GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()

@@ -40,6 +40,21 @@ sub leave
 	return;
 }
 
+# Calls a function, during which checkpoints can free no WAL, and so make no room on any server.
+sub keeping_wal
+{
+	my ($code) = @_;
+
+	foreach my $name ($cluster->names)
+	{
+		$cluster->execute($name, $_)
+		  foreach 'CHECKPOINT', q{SELECT pg_create_physical_replication_slot('keeping', true)};
+	}
+	$code->();
+	$cluster->execute($_, q{SELECT pg_drop_replication_slot('keeping')}) foreach $cluster->names;
+	return;
+}
+
 sub overfull
 {
 	return join ' ', grep { $disk->used($_) > $size{$_} } $cluster->names;
@@ -189,9 +204,12 @@ $cluster->on_leader($_) foreach 'DROP SUBSCRIPTION moving', 'DROP TABLE import';
 
 leave(200);
 owner('SELECT lo_create(1)');
-$disk->resize($_, $disk->used($_) + 39) foreach $cluster->names;
-like(owner($_), qr/^53100/, "a large object cannot grow into the reserve by $_")
-  foreach q{SELECT lo_put(1, 0, 'x')}, q{SELECT lowrite(lo_open(1, 131072), 'x')};
+keeping_wal(
+	sub {
+		$disk->resize($_, $disk->used($_) + 39) foreach $cluster->names;
+		like(owner($_), qr/^53100/, "a large object cannot grow into the reserve by $_")
+		  foreach q{SELECT lo_put(1, 0, 'x')}, q{SELECT lowrite(lo_open(1, 131072), 'x')};
+	});
 is(owner('SELECT lo_unlink(1)'), 'ok', 'the large object can still be removed');
 
 # --- one large message ---
@@ -217,8 +235,12 @@ foreach my $name ($cluster->names)
 	  ('CHECKPOINT') x 30, 'ALTER SYSTEM RESET max_wal_size', 'ALTER SYSTEM RESET min_wal_size',
 	  'SELECT pg_reload_conf()';
 }
-leave(36);
-like(owner('INSERT INTO orders VALUES (1)'), qr/^53100/, 'recycled WAL is no room for tables');
+keeping_wal(
+	sub {
+		leave(36);
+		like(owner('INSERT INTO orders VALUES (1)'),
+			qr/^53100/, 'recycled WAL is no room for tables');
+	});
 $cluster->eventually(
 	'the group gives recycled WAL up, and takes writes again',
 	sub { owner('INSERT INTO orders VALUES (1)') eq 'ok' });
@@ -289,6 +311,8 @@ $cluster->eventually(
 owner('DROP TABLE runaway');
 ok($cluster->catch_up, 'that follower catches up when the table is dropped');
 
+$cluster->execute($small, $_)
+  foreach 'CHECKPOINT', q{SELECT pg_create_physical_replication_slot('keeping', true)};
 $disk->resize($small, $disk->used($small) + 6);
 owner(q{SELECT lo_from_bytea(2, 'x')});
 $cluster->wait_until(

@@ -204,14 +204,17 @@ clean_messages(RaftAnswer *report)
 }
 
 /*
- * Gets the report of each server.  "group" is that of the servers' connection strings; NULL = our own.  If its
- * database has another encoding, we turn off the conversion, which would change or reject names of databases.
+ * Finds the servers, and gets the report of each.  If the database of their connection strings has
+ * another encoding, we turn off the conversion, which would change or reject names of databases.
  */
 static void
-ask_for_reports(RaftCluster *cluster, RaftGroup *group, bool whole_server)
+ask_for_reports(RaftCluster *cluster, bool whole_server)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+
+	/* Our report comes first: if it shows the node running, the members are from its log. */
 	RaftAnswer *own = raft_own_report(whole_server);
+	RaftGroup  *group = find_servers(cluster, whole_server ? raft_server_group() : NULL);
 	HeapTuple	row = group == NULL ? NULL : SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(group->database));
 	bool		is_raw = row != NULL && RAFT_FORM(pg_database, row)->encoding != GetDatabaseEncoding();
 	char	   *query = psprintf("SELECT r.* FROM %s" RAFT_SCHEMA ".report(%s) r",
@@ -578,7 +581,7 @@ raft_cluster_collect(void)
 	RaftAnswer	sizes = {0};
 
 	raft_require_preload();
-	ask_for_reports(cluster, find_servers(cluster, whole_server ? raft_server_group() : NULL), whole_server);
+	ask_for_reports(cluster, whole_server);
 	cluster->main = add_database(cluster, whole_server ? RAFT_MAIN_DATABASE : name, NULL);
 	for (int server = 0; server < cluster->n_servers; server++)
 		take_report(cluster, server, whole_server);

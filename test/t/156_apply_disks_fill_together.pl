@@ -311,9 +311,13 @@ $cluster->eventually(
 owner('DROP TABLE runaway');
 ok($cluster->catch_up, 'that follower catches up when the table is dropped');
 
+# Let it recover first, so that the states below are not left over from that table.
+$disk->go_on($small);
+$cluster->wait_state($small, state => 'running');
 $cluster->execute($small, $_)
   foreach 'CHECKPOINT', q{SELECT pg_create_physical_replication_slot('keeping', true)};
 $disk->resize($small, $disk->used($small) + 6);
+$cluster->wait_state($small, state => 'unavailable');
 owner(q{SELECT lo_from_bytea(2, 'x')});
 $cluster->wait_until(
 	'the follower to apply the large object, or to give up',

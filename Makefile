@@ -98,6 +98,18 @@ EXTRA_CLEAN = build $(literals) src/http/*.o
 
 include $(PGXS)
 
+# A member that has not preloaded the library loads it by local_preload_libraries, which looks only
+# in "plugins" (src/replication/roles/fallback_settings.c).
+.PHONY: install-plugin uninstall-plugin
+install: install-plugin
+install-plugin:
+	$(MKDIR_P) '$(DESTDIR)$(pkglibdir)/plugins'
+	ln -sf ../$(MODULE_big)$(DLSUFFIX) '$(DESTDIR)$(pkglibdir)/plugins/'
+
+uninstall: uninstall-plugin
+uninstall-plugin:
+	rm -f '$(DESTDIR)$(pkglibdir)/plugins/$(MODULE_big)$(DLSUFFIX)'
+
 # The script of SQL version 1.0 consists of the files in src/sql, in the order of their names.
 $(DATA_built): $(sort $(wildcard $(srcdir)/src/sql/*.sql))
 	cat $^ >$@

@@ -48,6 +48,8 @@ export QA_RPATHS=0x0002
 %doc README.md CHANGELOG.md doc
 %doc %{pginstdir}/doc/extension/README-%{sname}.md
 %{pginstdir}/lib/%{sname}.so
+%dir %{pginstdir}/lib/plugins
+%{pginstdir}/lib/plugins/%{sname}.so
 %{pginstdir}/share/extension/%{sname}.control
 %{pginstdir}/share/extension/%{sname}--*.sql
 

@@ -17,11 +17,12 @@
 extern void raft_hooks_install(void (*request) (void), void (*startup) (void));
 
 /*
- * Installs only object_access_hook.  That is needed even if the library is not preloaded, or DROP
- * EXTENSION would leave built-in functions with a support function that no longer exists.  The drop
- * loads the library in time, for the access method of raft.log.
+ * Installs only the hooks that are needed even if the library is not preloaded: for
+ * session/not_preloaded.c, and so that DROP EXTENSION does not leave built-in functions with a
+ * support function that no longer exists.  The drop loads the library in time, for the access
+ * method of raft.log.
  */
-extern void raft_hooks_install_object_access(void);
+extern void raft_hooks_install_basic(void);
 
 /* Passes an event of an XactCallback to all modules, in the order of commit_steps.c.  Only hooks.c calls this. */
 extern void raft_run_commit_steps(XactEvent event);

@@ -5,7 +5,8 @@
  *
  * All of this happens in the postmaster, while shared_preload_libraries is being
  * processed.  A backend that loads the library later gets only the SQL functions,
- * which then fail with a hint to preload it (raft_require_preload).
+ * which then fail with a hint to preload it (raft_require_preload).  If it does so
+ * at its login, it also refuses writes (session/not_preloaded.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -27,6 +28,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "replication/roles/fallback_settings.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
@@ -42,6 +44,7 @@
 #include "server/proposal/read.h"
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
+#include "session/not_preloaded.h"
 #include "session/primary_only.h"
 #include "session/relay.h"
 #include "session/termination.h"
@@ -166,6 +169,13 @@ shmem_startup(void)
 void
 _PG_init(void)
 {
+	static bool has_begun = false;
+
+	/* raft_not_preloaded_login() loads the users' libraries, which may include this one. */
+	if (has_begun)
+		return;
+	has_begun = true;
+
 	/*
 	 * pg_upgrade creates the extension's objects one by one, including our views in pg_catalog.
 	 * Allow that here: it has created the functions, and thereby loaded this library, before the
@@ -176,11 +186,14 @@ _PG_init(void)
 
 	if (!process_shared_preload_libraries_in_progress)
 	{
-		raft_hooks_install_object_access();
+		raft_hooks_install_basic();
+		if (IsInitProcessingMode() && IsTransactionState())
+			raft_not_preloaded_login();
 		return;
 	}
 
 	raft_http_define_setting();
+	raft_fallback_settings_ignore();
 	raft_settings_define();		/* reserves our prefix, so it must come last */
 	raft_hooks_install(shmem_request, shmem_startup);
 

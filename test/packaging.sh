@@ -29,7 +29,7 @@ vpath_build()
         (cd "$source" && find src -name '*.o' | as_user xargs cp -u --parents -t "$work/vpath") &&
         vpath_make COPT="-Werror -O0 -g0" &&
         vpath_make install DESTDIR="$staged"; } >"$log" 2>&1 || bad=1
-    for file in "$("$pg_config" --pkglibdir)/raft_pg.so" \
+    for file in "$("$pg_config" --pkglibdir)"/{,plugins/}raft_pg.so \
         "$("$pg_config" --sharedir)"/extension/raft_pg{.control,--1.0.sql,--1.0--1.1.sql}; do
         if [ -s "$staged$file" ]; then
             good=$((good + 1))

@@ -277,6 +277,12 @@ show_read_only(bool read_only)
 	SetConfigOption("in_hot_standby", "off", PGC_INTERNAL, PGC_S_OVERRIDE);
 }
 
+void
+raft_show_read_only(bool read_only)
+{
+	show_read_only(read_only);
+}
+
 bool
 raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 {

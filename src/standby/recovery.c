@@ -21,6 +21,7 @@
 #include "replication/slot.h"
 #include "server/group/status.h"
 #include "server/log/reader.h"
+#include "session/not_preloaded.h"
 #include "session/read_only.h"
 #include "util/assert.h"
 #include "util/privileges.h"
@@ -66,6 +67,8 @@ runs_nodes(void)
 static bool
 sees_standby(void)
 {
+	if (!raft_preloaded)
+		return !RecoveryInProgress() && raft_misses_preload();
 	return runs_nodes() && (!may_back_up() || is_listed()) && raft_node_is_standby();
 }
 
@@ -124,7 +127,7 @@ raft_sql_last_xact_replay_timestamp(PG_FUNCTION_ARGS)
 
 	if (!sees_standby())
 		return original(fcinfo);
-	if ((group = raft_my_group()) == NULL || group->is_witness)
+	if (!raft_preloaded || (group = raft_my_group()) == NULL || group->is_witness)
 		PG_RETURN_NULL();
 	raft_group_get_progress(group, &status, &applier);
 	if (applier.last_commit != 0)

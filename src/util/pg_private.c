@@ -103,6 +103,23 @@ raft_show_setting_as(const char *name, const char *(*show) (void))
 }
 
 /*
+ * Exchanges the sources of a built-in setting.
+ *
+ * Relies on set_config_option(), which ignores a value whose source has a lower priority than the
+ * one in the setting's record.  No function lowers that priority again.
+ */
+void
+raft_swap_setting_sources(const char *name, RaftSettingSources *sources)
+{
+	struct config_generic *record = find_setting(name);
+	RaftSettingSources old = {record->source, record->reset_source};
+
+	record->source = sources->current;
+	record->reset_source = sources->reset;
+	*sources = old;
+}
+
+/*
  * Moves a built-in integer setting to another variable.
  *
  * Relies on set_config_option() and ShowGUCOption(), which know a setting's variable only from its

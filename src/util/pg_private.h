@@ -18,6 +18,7 @@
 #include "nodes/execnodes.h"
 #include "postmaster/bgworker.h"
 #include "storage/lock.h"
+#include "utils/guc.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
 
@@ -40,6 +41,19 @@ extern void raft_stack_extend(bool is_extended);
  * setting's real value does not change.
  */
 extern void raft_show_setting_as(const char *name, const char *(*show) (void));
+
+/* Where a setting's current value and its value for RESET have come from. */
+typedef struct RaftSettingSources
+{
+	GucSource	current;
+	GucSource	reset;
+} RaftSettingSources;
+
+/*
+ * Exchanges the sources of a built-in setting with *sources.  The caller must exchange them back
+ * before the setting is shown or gets another value.
+ */
+extern void raft_swap_setting_sources(const char *name, RaftSettingSources *sources);
 
 /*
  * Keeps exit_on_error and transaction_timeout from ending this process, even if a function that it

@@ -181,7 +181,7 @@ FROM pg_roles WHERE rolname !~ '^(pg_|raft$)'
 UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole, admin_option)
 FROM pg_auth_members WHERE member::regrole::text <> 'raft'
 UNION ALL SELECT 'all', concat_ws(' ', 'settings', setrole::regrole, setdatabase <> 0, setconfig)
-FROM pg_db_role_setting
+FROM pg_db_role_setting WHERE (setdatabase, setrole) <> (0, 0)
 UNION ALL SELECT 'all', concat_ws(' ', 'parameter', parname, unnest(paracl)) FROM pg_parameter_acl
 UNION ALL SELECT 'all', 'database ' || string_agg(item::text, ' ' ORDER BY n)
 FROM pg_database, unnest(datacl) WITH ORDINALITY acl (item, n)

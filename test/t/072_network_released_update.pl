@@ -132,6 +132,10 @@ my $is_guarded = q{SELECT prosupport::oid <> 0 FROM pg_proc WHERE proname = 'lo_
 
 is(everywhere($is_guarded, 'app'), 'f',
 	'until the update, lo_put() is as the old library knows it');
+
+my $n_settings = 'SELECT count(*) FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = 0';
+
+is(everywhere($n_settings, 'app'), 0, 'until the update, no server stores the fallback settings');
 is($cluster->outcome('a', $update, dbname => $_), 'ok', "the leader updates the database $_")
   foreach @databases;
 is( everywhere($sql_version, @databases),
@@ -140,6 +144,7 @@ is( everywhere($sql_version, @databases),
 	'each database of each server has the new SQL version');
 is(everywhere($is_guarded, 'app'),
 	't', 'after the update, each server checks the room for lo_put()');
+is(everywhere($n_settings, 'app'), 1, 'after the update, each server has the fallback settings');
 $cluster->lead('b');
 ok(commits(), 'the updated group commits under another leader');
 

@@ -37,10 +37,13 @@ $promoted->stop;
 
 # --- another database of the same server ---
 
-# Only a server that runs without the library accepts a node as a template.
+# Only a session that has not loaded the library accepts a node as a template.
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 $node->restart;
-$node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
+{
+	local $ENV{PGOPTIONS} = '-c local_preload_libraries= -c default_transaction_read_only=off';
+	$node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
+}
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = 'raft_pg'});
 $node->restart;
 $node->safe_psql('twin', 'SELECT raft_start()');

@@ -5,10 +5,9 @@ use strict;
 use warnings;
 
 use File::Basename qw(dirname);
-use File::Copy     qw(cp);
-use File::Path     qw(make_path);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftDirectory;
 use RaftDump;
 use RaftExtra;
 use RaftPreload;
@@ -23,30 +22,7 @@ my $cluster = RaftDatabases->new(
 		dynamic_library_path       => dirname(RaftPreload::compile_module('definer')) . ':$libdir' }
 );
 
-# Gives a node an installation of its own, of symbolic links; returns its two directories.  The
-# server finds them relative to its real executable.
-sub install
-{
-	my ($node) = @_;
-	my $root   = PostgreSQL::Test::Utils::tempdir();
-	my %path   = map { $_ => $node->config_data("--$_") } qw(bindir sharedir pkglibdir);
-
-	foreach my $directory (values %path)
-	{
-		make_path(dirname("$root$directory"));
-		system_or_bail('cp', '-rs', $directory, "$root$directory");
-	}
-	foreach my $program (map { "$path{bindir}/$_" } qw(postgres pg_ctl))
-	{
-		unlink "$root$program";
-		link($program, "$root$program") or cp($program, "$root$program") or die "$program: $!";
-	}
-	symlink("$root$path{bindir}", "$root/bin") or die "$root: $!";
-	$node->{_install_path} = $root;
-	return { files => "$root$path{sharedir}/extension", libraries => "$root$path{pkglibdir}" };
-}
-
-my %installed = map { $_ => install($cluster->node($_)) } $cluster->names;
+my %installed = map { $_ => RaftDirectory::install($cluster->node($_)) } $cluster->names;
 
 sub put
 {

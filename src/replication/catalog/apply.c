@@ -31,6 +31,7 @@
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary_objects.h"
 #include "replication/catalog/upgrade.h"
+#include "replication/roles/fallback_settings.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
 #include "server/tables/skips.h"
@@ -423,6 +424,7 @@ store_rows(RaftCatalogApply *state)
 			continue;
 		raft_tables_check();
 		raft_builtins_replace(raft_xid_functions_are_replaced());	/* an update may add some */
+		raft_fallback_settings_after_update();
 	}
 	raft_injection_point("catalog_rows_stored");
 }

@@ -4,7 +4,7 @@
  *	  Checks statements that change only this server, but matter to its groups.
  *
  * Installation guides of other extensions have two of these.  One replaces shared_preload_libraries
- * by ALTER SYSTEM; after its next restart, the server would look like the leader to clients.  The
+ * by ALTER SYSTEM; after its next restart, the server would no longer work for its groups.  The
  * other creates objects in template1, which only the databases that this server creates would get.
  *
  *-------------------------------------------------------------------------
@@ -89,7 +89,7 @@ check_alter_system(VariableSetStmt *set)
 			ereport(ERROR,
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 					 errmsg("cannot remove raft_pg from \"%s\"", PRELOAD_SETTING),
-					 errdetail("Database \"%s\" is a node of a Raft group.  After a restart, clients would take it for the leader.",
+					 errdetail("Database \"%s\" is a node of a Raft group.  After a restart, that node would not run.",
 							   NameStr(form->datname)),
 					 errhint("List each library in quotes of its own, as in 'raft_pg', 'pg_stat_statements'.  To uninstall raft_pg, call raft_leave() first.")));
 	}

@@ -37,6 +37,9 @@ extern void raft_roles_utility(const RaftUtility *call);
  */
 extern void raft_roles_after_update(CommandId command);
 
+/* Returns true if the statement can change roles, or the properties of a replicated database. */
+extern bool raft_roles_are_subject(Node *statement);
+
 /*
  * Returns true if, judging by its parse tree, the statement can change roles or properties of a
  * replicated database, so that only the leader of the current database can execute it.  Always

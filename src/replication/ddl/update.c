@@ -25,6 +25,7 @@
 #include "replication/builtins/builtin_functions.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/twophase_hooks.h"
+#include "replication/roles/fallback_settings.h"
 #include "replication/snapshot/locks.h"
 #include "server/group/group.h"
 #include "server/group/status.h"
@@ -224,4 +225,6 @@ raft_update_utility(const RaftUtility *call)
 	/* Keep only those of our locks that the script has also taken. */
 	foreach_oid(relation, relations)
 		UnlockRelationOid(relation, AccessExclusiveLock);
+	if (is_update)
+		raft_fallback_settings_after_update();
 }

@@ -23,6 +23,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "replication/roles/fallback_settings.h"
 #include "server/instance/database_label.h"
 #include "server/tables/role_keys.h"
 #include "util/assert.h"
@@ -107,7 +108,7 @@ raft_role_has_settings(Oid role)
 }
 
 List *
-raft_row_settings(HeapTuple row)
+raft_row_all_settings(HeapTuple row)
 {
 	Datum		array = row == NULL ? (Datum) 0 :
 		raft_catalog_value(DbRoleSettingRelationId, row, Anum_pg_db_role_setting_setconfig);
@@ -120,6 +121,19 @@ raft_row_settings(HeapTuple row)
 						  &n);
 	for (int i = 0; i < n; i++)
 		settings = lappend(settings, TextDatumGetCString(items[i]));
+	return settings;
+}
+
+List *
+raft_row_settings(HeapTuple row)
+{
+	List	   *settings = NIL;
+
+	foreach_ptr(char, setting, raft_row_all_settings(row))
+	{
+		if (!raft_is_fallback_setting(setting))
+			settings = lappend(settings, setting);
+	}
 	return settings;
 }
 

@@ -94,6 +94,9 @@ extern HeapTuple raft_settings_row(Oid database, Oid role, Snapshot snapshot);
 extern bool raft_role_has_settings(Oid role);
 
 /* Returns the "setting=value" strings in a row of pg_db_role_setting, or NIL if the row is NULL. */
+extern List *raft_row_all_settings(HeapTuple row);
+
+/* Returns those of them that are replicated: all but this server's fallback settings. */
 extern List *raft_row_settings(HeapTuple row);
 
 #endif							/* RAFT_ROLES_DESCRIBE_H */

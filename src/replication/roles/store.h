@@ -8,6 +8,9 @@
 #ifndef RAFT_ROLES_STORE_H
 #define RAFT_ROLES_STORE_H
 
+#include "raft_pg.h"
+
+#include "access/htup.h"
 #include "replication/roles/records.h"
 
 /*
@@ -24,6 +27,13 @@ extern void raft_store_role(Oid role, const RaftRecord *record);
  * changed.  Memberships in roles that do not exist here are ignored.
  */
 extern void raft_store_role_parts(const List *records);
+
+/*
+ * Gives a database and a role, either of which can be InvalidOid, these "setting=value" strings in
+ * pg_db_role_setting.  "row" is their present row, or NULL.  As in PostgreSQL, a row without
+ * settings is deleted.
+ */
+extern void raft_store_settings_row(Oid database, Oid role, HeapTuple row, const List *settings);
 
 /* Renames a role, which keeps its key.  The new name must be free. */
 extern void raft_store_role_name(Oid role, const char *name);

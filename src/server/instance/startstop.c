@@ -69,6 +69,8 @@ void
 raft_startstop_at_commit(RaftGroupChange kind, Oid database)
 {
 	Assert(kind != RAFT_GROUP_CHANGE_DROP);
+	if (!raft_preloaded)
+		return;					/* there is no launcher to tell, and no transaction callback */
 	remember_change(kind, database, RAFT_GROUP_FREE);
 }
 

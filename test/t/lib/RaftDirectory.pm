@@ -15,8 +15,9 @@ use warnings;
 use Fcntl ();
 use Cwd   ();
 use FindBin;
-use File::Find ();
-use File::Path ();
+use File::Basename ();
+use File::Find     ();
+use File::Path     ();
 use PostgreSQL::Test::Utils;
 use Time::HiRes ();
 
@@ -167,6 +168,29 @@ sub overwrite
 	truncate $out, -s $from or die "$to: $!";
 	close $out or die "$to: $!";
 	return;
+}
+
+# Gives a node an installation of its own, of symbolic links; returns its two directories.  The
+# server finds them relative to its real executable.
+sub install
+{
+	my ($node) = @_;
+	my $root   = PostgreSQL::Test::Utils::tempdir();
+	my %path   = map { $_ => $node->config_data("--$_") } qw(bindir sharedir pkglibdir);
+
+	foreach my $directory (values %path)
+	{
+		File::Path::make_path(File::Basename::dirname("$root$directory"));
+		system_or_bail('cp', '-rs', $directory, "$root$directory");
+	}
+	foreach my $program (map { "$path{bindir}/$_" } qw(postgres pg_ctl))
+	{
+		unlink "$root$program";
+		link($program, "$root$program") or copy($program, "$root$program");
+	}
+	symlink("$root$path{bindir}", "$root/bin") or die "$root: $!";
+	$node->{_install_path} = $root;
+	return { files => "$root$path{sharedir}/extension", libraries => "$root$path{pkglibdir}" };
 }
 
 1;

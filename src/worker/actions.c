@@ -488,6 +488,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 															 * action appends the no-op */
 		pg_write_barrier();
 		raft_node_begin_interim(node);
+		raft_peers_report_down(node->peers);
 	}
 	else
 		node->interim_until = 0;

@@ -74,6 +74,12 @@ static void
 publish_contact(RaftNode *node, const RaftStatus *status)
 {
 	RaftTime	contact = status->leader_contact;
+	bool		can_expire = status->role == RAFT_LEADER && status->n_peers > 0;
+	RaftTime	until = can_expire ? status->quorum_until : PG_UINT64_MAX;
+
+	/* If a broken stream has brought the expiry forward, the launcher must not sleep past it. */
+	if (until < raft_group_quorum_until(node->group))
+		node->state_changed = true;
 
 	if (status->role == RAFT_LEADER)
 		contact = status->n_peers == 0 ? PG_UINT64_MAX : status->quorum_contact;
@@ -86,6 +92,7 @@ publish_contact(RaftNode *node, const RaftStatus *status)
 	 */
 	pg_write_barrier();
 	raft_group_set_contact(node->group, contact);
+	raft_group_set_quorum_until(node->group, until);
 	raft_group_set_due(node->group, node->deadline);
 }
 

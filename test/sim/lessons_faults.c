@@ -405,6 +405,41 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 			  (unsigned long long) (took[lengthof(took) - 1] / MS));
 }
 
+/* Returns true if a node leads in a later term than the node *arg. */
+static bool
+is_succeeded(Sim *sim, void *arg)
+{
+	const Node *former = arg;
+
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].status.role == RAFT_LEADER && sim->nodes[i].status.term > former->status.term)
+			return true;
+	return false;
+}
+
+/* A leader whose connections are reset has given up its quorum when the others elect another. */
+static void
+lesson_reset_leader_gives_up_first(Sim *sim)
+{
+	sim->settings.core.election_timeout = 2000 * MS;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		node_settings(sim, &sim->nodes[i]);
+	for (int round = 0; round < 5; round++)
+	{
+		Node	   *leader;
+
+		cluster_sleep(sim, 3000 * MS + rng_below(&sim->rng_test, 100 * MS));
+		leader = &sim->nodes[cluster_one_leader(sim)];
+		cluster_disconnect(sim, leader->id);
+		for (RaftNodeId i = 1; i <= sim->n; i++)
+			node_step(sim, leader, &(RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = i});
+		connections_break(sim, leader->id);
+		sim_check(sim, cluster_until(sim, 1500 * MS, MS, is_succeeded, leader), "nobody takes over");
+		sim_check(sim, leader->status.quorum_until <= node_clock(sim, leader), "two nodes act as leaders");
+		cluster_connect(sim, leader->id);
+	}
+}
+
 const SimTest lesson_fault_tests[] = {
 	{"lesson_acknowledgement_names_its_write", "lesson", 0, 1,
 	lesson_acknowledgement_names_its_write},
@@ -412,6 +447,7 @@ const SimTest lesson_fault_tests[] = {
 	early_acknowledgement_is_seen_by_the_host},
 	{"lesson_killed_leader_is_replaced_soon", "lesson", 3, 10,
 	lesson_killed_leader_is_replaced_soon},
+	{"lesson_reset_leader_gives_up_first", "lesson", 3, 10, lesson_reset_leader_gives_up_first},
 	{"lesson_lost_entries_are_noticed", "lesson", 0, 5, lesson_lost_entries_are_noticed},
 	{"lesson_late_rejection_is_no_loss", "lesson", 0, 5, lesson_late_rejection_is_no_loss},
 	{"lesson_stuck_disk_costs_leadership", "lesson", 0, 5, lesson_stuck_disk_costs_leadership},

@@ -93,8 +93,8 @@ stop_deferring(RaftCore *core)
 }
 
 /* Returns for how long the leader must be silent before we give it up, if our connection to it has broken. */
-static RaftTime
-broken_timeout(const RaftCore *core)
+RaftTime
+election_broken_timeout(const RaftCore *core)
 {
 	return raft_min(2 * core->settings.heartbeat_interval, core->settings.election_timeout);
 }
@@ -109,7 +109,7 @@ election_leader_is_alive(const RaftCore *core)
 	if (core->role == RAFT_LEADER || lease_is_granted(core))
 		return true;
 	return core->leader != 0 && core->now < core->leader_contact +
-		(core->leader_broken ? broken_timeout(core) : core->settings.election_timeout);
+		(core->leader_broken ? election_broken_timeout(core) : core->settings.election_timeout);
 }
 
 /* §5.4.1: returns true if the sender's log is at least as new as ours. */
@@ -265,7 +265,7 @@ election_wrote(RaftCore *core)
 void
 election_leader_unreachable(RaftCore *core)
 {
-	RaftTime	given_up = raft_max(core->now, core->leader_contact + broken_timeout(core));
+	RaftTime	given_up = raft_max(core->now, core->leader_contact + election_broken_timeout(core));
 
 	core->leader_broken = true;
 	core->election_deadline = raft_min(core->election_deadline, given_up + 1 +

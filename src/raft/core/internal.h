@@ -118,6 +118,8 @@ typedef struct RaftProgress
 	RaftIndex	told_commit;	/* newest commit index sent to it */
 	RaftTime	sent;			/* time of the last message to it */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
+	bool		broken;			/* true if our connection to it has broken, and it has not
+								 * answered on a new one */
 	RaftIndex	goal;			/* we measure catching up in rounds; this one ends when "match"
 								 * reaches this log index */
 	RaftTime	goal_set;		/* when that round started; "goal" was our last log index then */
@@ -362,6 +364,7 @@ extern void convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId 
 extern void election_reset_timer(RaftCore *core);
 extern void election_shorten_timer(RaftCore *core);
 extern void election_defer(RaftCore *core, bool defer);
+extern RaftTime election_broken_timeout(const RaftCore *core);
 extern bool election_leader_is_alive(const RaftCore *core);
 extern void election_tick(RaftCore *core);
 extern void election_campaign(RaftCore *core, const RaftMessage *invitation);
@@ -391,6 +394,7 @@ extern void progress_acknowledge(const RaftCore *core, RaftProgress *progress, R
 extern bool progress_is_heard(const RaftCore *core, const RaftProgress *progress);
 extern bool progress_keeps_up(const RaftCore *core, const RaftProgress *progress);
 extern RaftTime progress_quorum_contact(const RaftCore *core);
+extern RaftTime progress_quorum_until(const RaftCore *core);
 extern bool progress_quorum_can_store(const RaftCore *core);
 
 /* --- snapshot.c --- */

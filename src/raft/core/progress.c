@@ -232,6 +232,51 @@ progress_quorum_contact(const RaftCore *core)
 	return membership_quorum(core, last_contact);
 }
 
+/*
+ * A RaftMemberValue callback: until when a member refuses to elect another leader, as far as we
+ * know.  If our connection to it has broken, so may its own to us, and then it does not wait for
+ * the election timeout (election_leader_unreachable()).
+ */
+static uint64_t
+follows_until(const RaftCore *core, RaftNodeId id)
+{
+	const RaftProgress *progress;
+
+	if (id == core->self)
+		return RAFT_NEVER;
+	progress = progress_of(core, id);
+	if (!progress->broken)
+		return last_contact(core, id) + core->settings.election_timeout;
+	return raft_max(last_contact(core, id) + election_broken_timeout(core),
+					core->lease_ended ? 0 : progress->granted_until);
+}
+
+/* A RaftMemberValue callback: follows_until() in reverse order, so the earliest time is highest. */
+static uint64_t
+follows_until_reversed(const RaftCore *core, RaftNodeId id)
+{
+	return RAFT_NEVER - follows_until(core, id);
+}
+
+/*
+ * Returns the time at which our host must stop acting as the leader, unless more answers arrive:
+ * an election timeout after we have heard from a quorum, or as soon as another leader is possible.
+ */
+RaftTime
+progress_quorum_until(const RaftCore *core)
+{
+	RaftTime	until = membership_quorum(core, follows_until);
+
+	/*
+	 * Half of the voters can take our quorum away, but cannot elect anybody.  So the restart of
+	 * one of two voters need not end the leadership.  We cannot count on that while the others may
+	 * be using an older configuration.
+	 */
+	if (membership_active(core)->index <= core->commit)
+		until = raft_max(until, RAFT_NEVER - membership_quorum(core, follows_until_reversed));
+	return raft_min(until, progress_quorum_contact(core) + core->settings.election_timeout);
+}
+
 /* A RaftMemberValue callback: when the member last answered, or 0 if it needs a Raft snapshot. */
 static uint64_t
 last_contact_unless_behind(const RaftCore *core, RaftNodeId id)

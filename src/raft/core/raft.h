@@ -25,6 +25,8 @@
  *	  it after you have taken the message or request of the event, not before.
  *	- Messages may be lost, delayed, duplicated or reordered.  Check who sent them and
  *	  that they are intact, and have room for RAFT_MAX_MESSAGE_ENTRIES decoded entries.
+ *	- When this node becomes the leader, report RAFT_EVENT_PEER_UNREACHABLE again for each
+ *	  connection that is still broken.
  *	- Only one thread at a time may use a core.  Cores share nothing.
  *
  * Reads
@@ -451,8 +453,8 @@ typedef struct RaftEvent
 								 * what a truncation frees */
 			uint64_t	unreached;	/* with an APPEND: raft_node_bit() of each member that our
 									 * messages would not reach now */
-			bool		sender_is_down; /* with an APPEND: our connection to the sender has broken
-										 * or was refused, and no new one is open yet */
+			bool		sender_is_down; /* our connection to the sender has broken or was
+										 * refused, and no new one is open yet */
 		}			receive;
 		struct
 		{
@@ -686,6 +688,8 @@ typedef struct RaftStatus
 										 * entries until it has installed a Raft snapshot */
 	RaftTime	leader_contact; /* time of the leader's last message */
 	RaftTime	quorum_contact; /* leader: when a quorum was last heard; otherwise 0 */
+	RaftTime	quorum_until;	/* leader: has_quorum ends then, unless more answers arrive; that
+								 * is early if connections have broken */
 	RaftTime	lease_until;	/* leader: no other node can lead before this time; 0 = no lease */
 	const RaftConfig *config;	/* active configuration; NULL before boot */
 	uint32_t	n_peers;		/* leader only */

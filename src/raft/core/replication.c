@@ -440,6 +440,9 @@ note_answer(RaftCore *core, const RaftMessage *answer, uint64_t room)
 	progress->room = room;
 	progress->answered = raft_max(progress->answered, answer->round);
 	lease_answered(progress, answer->round);
+
+	/* answers come on another connection, so this one may be from before ours broke */
+	progress->broken = core->event->u.receive.sender_is_down;
 	return progress;
 }
 
@@ -528,6 +531,9 @@ heartbeat_at(const RaftCore *core, const RaftProgress *progress)
 	bool		waiting = progress->state == RAFT_PROBE ? progress->probing :
 		progress->inflight.count > 0;
 
+	/* the peer must hear us on a new connection before either of us gives the other up */
+	if (progress->broken && core->now < progress->contact + election_broken_timeout(core))
+		return progress->sent + interval / 4;
 	waiting |= core->settings.drains && core->settings.max_replay_lag != 0 &&
 		raft_member_may_lead(progress->flags) && progress->health < RAFT_LAGGING &&
 		progress->applied < core->visible;
@@ -592,7 +598,10 @@ replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 {
 	RaftProgress *progress = progress_find(core, peer);
 
-	if (progress != NULL && progress->state == RAFT_REPLICATE)
+	if (progress == NULL)
+		return;
+	progress->broken = true;
+	if (progress->state == RAFT_REPLICATE)
 	{
 		progress_probe(core, progress, progress->match + 1);
 		progress->probing = true;

@@ -62,7 +62,8 @@ typedef struct RaftLeadership
 	RaftNodeId	leader;			/* the leader's node id; 0 = unknown, or not heard from within the
 								 * election timeout */
 	bool		has_quorum;		/* within the election timeout, a leader has heard from a majority,
-								 * or a follower from its leader */
+								 * or a follower from its leader; a leader whose streams have
+								 * broken loses it sooner */
 	bool		is_leader;		/* this node's role is leader, and has_quorum is true */
 	bool		is_current;		/* is_leader is true, and this node has applied all entries of
 								 * earlier leaders */

@@ -336,6 +336,13 @@ raft_peer_is_down(RaftPeers *peers, RaftNodeId id)
 	return link != NULL && link->is_down;
 }
 
+void
+raft_peers_report_down(RaftPeers *peers)
+{
+	for (int i = 0; i < peers->n_links; i++)
+		peers->links[i].broke |= peers->links[i].is_down;
+}
+
 uint64
 raft_peers_unreached(RaftPeers *peers)
 {

@@ -194,6 +194,9 @@ extern bool raft_peer_is_reached(RaftPeers *peers, RaftNodeId id);
  */
 extern bool raft_peer_is_down(RaftPeers *peers, RaftNodeId id);
 
+/* Makes the next raft_peers_wait() call the callback "failed" again for each peer that is down. */
+extern void raft_peers_report_down(RaftPeers *peers);
+
 /* Returns a mask with raft_node_bit() of each member to which our stream is not open, or silent. */
 extern uint64 raft_peers_unreached(RaftPeers *peers);
 

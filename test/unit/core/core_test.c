@@ -714,6 +714,65 @@ core_leader_unreachable(Sim *sim)
 			  "a leader that was heard is not alive");
 }
 
+/* Makes a leader of n voters, which has just heard from all of them. */
+static Solo
+heard_leader(Sim *sim, uint32_t n)
+{
+	Solo		solo = solo_boot(sim, n, 1, 0, NULL, 0);
+
+	solo_become_leader(&solo, 1, n);
+	solo_durable(&solo);
+	for (RaftNodeId id = 2; id <= n; id++)
+		solo_receive(&solo, solo_ack(id, 2, 2));
+	return solo;
+}
+
+/*
+ * A leader gives up its quorum after two heartbeats if its connections have broken to enough voters
+ * for an election, and otherwise after the election timeout.
+ */
+static void
+core_quorum_of_broken_peers(Sim *sim)
+{
+	for (uint32_t n = 2; n <= 5; n++)
+	{
+		Solo		solo = heard_leader(sim, n);
+
+		for (uint32_t n_broken = 1; n_broken < n; n_broken++)
+		{
+			solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 1 + n_broken});
+			sim_check(sim, solo.status.quorum_until ==
+					  solo.now + (n_broken > n / 2 ? 200 * MS : SOLO_TIMEOUT),
+					  "wrong end of the quorum with %u of %u voters unreachable", n_broken, n);
+		}
+	}
+}
+
+/* Only an answer that arrives while our connection is open again restores the election timeout. */
+static void
+core_answer_of_broken_peer(Sim *sim)
+{
+	Solo		solo = heard_leader(sim, 3);
+	RaftMessage late = solo_ack(2, 2, 2);
+
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 3});
+	late.to = 1;
+	solo.now += 100 * MS;
+	solo_step(&solo, (RaftEvent) {
+		.type = RAFT_EVENT_RECEIVE, .u.receive = {.message = &late, .sender_is_down = true}
+	});
+	solo.now += 150 * MS;
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TICK});
+	sim_check(sim, solo.actions->deadline == solo.now + 25 * MS, "a new connection stays unused");
+	solo.now += 50 * MS;
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TICK});
+	sim_check(sim, !solo.status.has_quorum, "a late answer hides the broken connection");
+	solo_receive(&solo, solo_ack(2, 2, 2));
+	sim_check(sim, solo.status.quorum_until == solo.now + SOLO_TIMEOUT,
+			  "a peer that answers again still counts as unreachable");
+}
+
 /* A refused campaign is retried soon, at most three times, and once for all refusals. */
 static void
 core_refused_campaigns(Sim *sim)
@@ -959,6 +1018,8 @@ const SimTest core_tests[] = {
 	{"core_overtaken_vote", "unit", 0, 1, core_overtaken_vote},
 	{"core_many_held_answers", "unit", 0, 1, core_many_held_answers},
 	{"core_leader_unreachable", "unit", 0, 1, core_leader_unreachable},
+	{"core_quorum_of_broken_peers", "unit", 0, 1, core_quorum_of_broken_peers},
+	{"core_answer_of_broken_peer", "unit", 0, 1, core_answer_of_broken_peer},
 	{"core_many_writes", "unit", 0, 1, core_many_writes},
 	{"core_first_after_compaction", "unit", 0, 1, core_first_after_compaction},
 	{"core_leader_misses_committed", "unit", 0, 1, core_leader_misses_committed},

@@ -11,12 +11,14 @@
  */
 #include "postgres.h"
 
+#include "commands/dbcommands.h"
 #include "membership/membership.h"
 #include "membership/node_status.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/node_label.h"
 #include "server/tables/preexisting_data.h"
+#include "utils/lsyscache.h"
 #include "utils/timestamp.h"
 #include "worker/initial_members.h"
 
@@ -91,6 +93,13 @@ raft_has_answered(const RaftAnswer *answer, int column, const char *value)
 	return answer->error == NULL && strcmp(raft_answer_text(answer, column), value) == 0;
 }
 
+bool
+raft_server_is_new(const RaftAnswer *answer)
+{
+	/* It has the SQLSTATE of a server that starts, so that all callers wait for it quietly. */
+	return raft_answer_failed_in(answer, "check_members_role");
+}
+
 const char *
 raft_bootstrap_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted)
 {
@@ -124,6 +133,26 @@ is_in_group(const RaftAnswer *answer, const RaftNodeRow *wanted)
 }
 
 /*
+ * Returns true if a server that has failed to answer raft.node_status() has no node for this
+ * database.  That is usual for a standby of ours, which cannot create the extension or the members'
+ * role.
+ */
+static bool
+has_no_node(const RaftAnswer *failed, const char *self)
+{
+	RaftAnswer	label = {.name = failed->name,.conninfo = failed->conninfo};
+
+	if (!failed->reached)
+		return raft_server_is_new(failed) || failed->lacks_database;
+	label.check = RAFT_ACCEPT_ANY_SERVER;
+	label.query = psprintf("SELECT FROM pg_catalog.pg_shseclabel l, pg_catalog.pg_database d"
+						   " WHERE provider = 'raft_pg' AND objoid = d.oid AND datname = %s",
+						   raft_literal(get_database_name(MyDatabaseId)));
+	raft_ask_members(&label, 1, self, raft_connect_timeout_ms);
+	return label.error == NULL && label.n_rows == 0;
+}
+
+/*
  * Checks that this database may begin a group alone.  This server need not answer, since the
  * members' role may not exist yet.
  */
@@ -137,11 +166,17 @@ raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members)
 	{
 		bool		is_self = strcmp(answer->name, wanted->node) == 0;
 
-		if (answer->error != NULL && !is_self)
-			ereport(WARNING,
-					(errmsg("could not ask node \"%s\" whether it belongs to a Raft group", answer->name),
+		/* Leading the main group proves that the others have no group for a further database. */
+		if (answer->error != NULL && !is_self && !raft_follows_main_database() &&
+			!has_no_node(answer, wanted->node))
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					 errmsg("could not ask node \"%s\" whether it belongs to a Raft group",
+							answer->name),
 					 errdetail_internal("%s", answer->error),
-					 errhint("If it is empty, it joins as soon as it can.")));
+					 errhint("Start that server, or let it admit this one.  "
+							 "If it has never been a member, you can instead leave it out of "
+							 "\"raft_pg.members\" until after this call.")));
 		if (answer->error != NULL)
 			continue;
 		if (is_self != raft_has_answered(answer, NODE_STATUS_STARTED, psprintf(INT64_FORMAT, PgStartTime)))

@@ -55,6 +55,9 @@ extern void raft_ask_node_status(const char *node, const RaftGivenMembers *membe
  */
 extern bool raft_has_answered(const RaftAnswer *answer, int column, const char *value);
 
+/* Returns true if a server has refused us because it is too new to have the members' role. */
+extern bool raft_server_is_new(const RaftAnswer *answer);
+
 /*
  * Returns why a member's answer to raft.node_status() forbids us to bootstrap the group, as a phrase to follow the
  * member's name, or NULL if it does not.  "wanted" is the identity that this node would get.
@@ -62,8 +65,8 @@ extern bool raft_has_answered(const RaftAnswer *answer, int column, const char *
 extern const char *raft_bootstrap_obstacle(const RaftAnswer *answer, const RaftNodeRow *wanted);
 
 /*
- * Raises an ERROR if one of the listed members belongs to a group, or if this server is not the one
- * listed as wanted->node.  Raises a WARNING for each member that cannot be asked.
+ * Raises an ERROR unless each other listed member shows that it belongs to no group, or if this
+ * server is not the one listed as wanted->node.
  */
 extern void raft_check_may_adopt(const RaftNodeRow *wanted, const RaftGivenMembers *members);
 

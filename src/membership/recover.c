@@ -414,7 +414,9 @@ recover_survivor(Survivor *self)
 				(errmsg("node \"%s\" becomes the only member of a new group", self->row.node),
 				 errdetail_plan(self, NIL),
 				 raft_is_worker() ? 0 :
-				 errhint("If a majority of the former members ever runs again, it continues with its own data.  Empty each of them before clients can reach it; then it can join this group.")));
+				 errhint("Former members stop when they reach this node; "
+						 "a majority that cannot reach it continues with its own data.  "
+						 "Empty each of them; then it can join this group.")));
 	}
 	raft_autostart_set(true);
 	raft_group_start_at_commit();

@@ -19,6 +19,7 @@
 #include "membership/ask_databases.h"
 #include "membership/members.h"
 #include "membership/membership.h"
+#include "membership/node_status.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/database_label.h"
@@ -159,13 +160,6 @@ check_report(RaftAnswer *report)
 		report->error = psprintf("the connection string leads to node \"%s\"", node);
 	if (report->error != NULL)
 		report->n_rows = 0;
-}
-
-bool
-raft_server_is_new(const RaftAnswer *answer)
-{
-	/* It has the SQLSTATE of a server that starts, so that all callers wait for it quietly. */
-	return raft_answer_failed_in(answer, "check_members_role");
 }
 
 /*

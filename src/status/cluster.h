@@ -118,9 +118,6 @@ extern List *raft_listed_servers(void);
 /* Like raft_ask_members(), but asks a server once more if its session has failed or ended. */
 extern void raft_cluster_ask(RaftAnswer *answers, int n, const char *self_name, int timeout_ms);
 
-/* Returns true if a server runs, but has refused us because it is too new to have the members' role. */
-extern bool raft_server_is_new(const RaftAnswer *answer);
-
 /* Returns the seconds in a report's interval, or -1 for NULL. */
 extern double raft_report_seconds(const char *interval);
 

@@ -43,44 +43,58 @@ names_group(const RaftAnswer *answer, int column, const uint8 *group_id)
 	return memcmp(group_id, none, sizeof(none)) != 0 && raft_has_answered(answer, column, raft_group_id_text(group_id));
 }
 
-/*
- * Adds a finding for each member that has left our group by raft_recover().  If there is none, and we have no
- * leader, adds one for each member whose address leads to another group.
- */
+/* Returns a finding for each member that has left our group by raft_recover(). */
 static List *
-check_other_groups(const RaftCluster *cluster)
+check_replaced(const RaftCluster *cluster)
 {
 	List	   *strangers = NIL;
-	List	   *others = NIL;
 	List	   *replaced = NIL;
 	const char *self = cluster->servers[cluster->self].member.name;
 	const char *group_id = cluster->main->nodes[cluster->self].column[REPORT_GROUP_ID];
 	RaftAnswer *answers;
+	RaftNodeRow row;
 
 	for (int i = 0; i < cluster->n_servers; i++)
 	{
-		if (cluster->main->nodes[i].state != STATE_OTHER_GROUP)
-			continue;
-		strangers = lappend(strangers, unconstify(RaftGroupMember *, &cluster->servers[i].member));
-		others = raft_add_state_finding(others, cluster, cluster->main, i);
+		const RaftGroupMember *member = &cluster->servers[i].member;
+
+		if (cluster->main->nodes[i].state == STATE_OTHER_GROUP)
+			strangers = lappend(strangers, unconstify(RaftGroupMember *, member));
 	}
-	if (strangers == NIL || group_id == NULL)
-		return others;
+	if (strangers == NIL || !raft_node_row_read(&row))
+		return NIL;
 
 	/*
 	 * Our connection strings lead to the main database, so we compare that one's group, wherever
-	 * we are.
+	 * we are.  But if its node has stopped, they may be those of the current database.
 	 */
 	answers = ask_node_status(self, strangers);
 	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
 	{
-		if (raft_has_answered(answer, NODE_STATUS_FORMER_GROUP, group_id))
+		if (names_group(answer, NODE_STATUS_FORMER_GROUP, row.group_id) ||
+			(group_id != NULL && raft_has_answered(answer, NODE_STATUS_FORMER_GROUP, group_id)))
 			replaced = raft_add_finding(replaced, "replaced group", NULL, self, answer->name,
 										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
 												 answer->name));
 	}
-	if (replaced != NIL || cluster->main->leader >= 0)
-		return replaced;
+	return replaced;
+}
+
+/* If we have no leader, returns a finding for each member whose address leads to another group. */
+static List *
+check_other_groups(const RaftCluster *cluster)
+{
+	List	   *others = NIL;
+
+	for (int i = 0; i < cluster->n_servers; i++)
+	{
+		if (cluster->main->nodes[i].state == STATE_OTHER_GROUP)
+			others = raft_add_state_finding(others, cluster, cluster->main, i);
+	}
+	if (cluster->main->nodes[cluster->self].column[REPORT_GROUP_ID] == NULL)
+		return others;
+	if (cluster->main->leader >= 0)
+		return NIL;
 
 	/* These findings replace "no leader", whose remedy could revive a group that was replaced. */
 	foreach_ptr(RaftFinding, other, others)
@@ -97,7 +111,11 @@ raft_check_own_membership(const RaftCluster *cluster)
 {
 	RaftClusterState state = cluster->current->nodes[cluster->self].state;
 	const RaftClusterNode *main_node = &cluster->main->nodes[cluster->self];
+	List	   *replaced;
 
+	/* A node fails when it learns that its group was replaced. */
+	if (state == STATE_FAILED && (replaced = check_replaced(cluster)) != NIL)
+		return replaced;
 	if (state == STATE_FAILED || state == STATE_IN_RECOVERY || state == STATE_REMOVED)
 		return raft_add_state_finding(NIL, cluster, cluster->current, cluster->self);
 
@@ -107,7 +125,8 @@ raft_check_own_membership(const RaftCluster *cluster)
 	 */
 	if (main_node->state == STATE_STARTING && (main_node->causes & RAFT_CAUSE_AWAITS_WORKER) != 0)
 		return raft_add_state_finding(NIL, cluster, cluster->main, cluster->self);
-	return check_other_groups(cluster);
+	replaced = check_replaced(cluster);
+	return replaced != NIL ? replaced : check_other_groups(cluster);
 }
 
 /* Adds the finding for a server that is listed but is no member, by its answer to raft.node_status(). */
@@ -164,9 +183,9 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 }
 
 /*
- * Adds a finding if a member of our former group has lately tried to open a stream, which it does for as long
- * as it runs.  That finds those whose addresses we no longer know.  "asked" lists the servers whose present
- * state we know better.
+ * Adds a finding if a member of our former group has lately tried to open a stream, as it does
+ * when it starts.  That finds those whose addresses we no longer know.  "asked" lists the servers
+ * whose present state we know better.
  */
 static List *
 check_refused_streams(List *findings, const RaftCluster *cluster, const RaftNodeRow *self, const List *asked)

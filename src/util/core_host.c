@@ -125,7 +125,7 @@ raft_host_panic(void *host, const char *file, int line, const char *what)
 			(errcode(ERRCODE_DATA_CORRUPTED),
 			 errmsg("Raft consistency check failed"),
 			 errdetail_internal("Assertion \"%s\" failed at %s:%d.", what, file, line),
-			 errhint("A member was probably set back to an earlier state or has lost its log, so that committed entries were replaced. "
+			 errhint("A member may have been set back to an earlier state. "
 					 "Check the other members in \"pg_stat_raft_cluster\", the last leader first, and restore the newest state of each; keep this data directory. "
 					 "Otherwise this is a bug.")));
 	abort();					/* not reached */

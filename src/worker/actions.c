@@ -15,6 +15,7 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "server/net/outdated.h"
 #include "util/injection_point.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
@@ -527,6 +528,16 @@ execute_peer_lost(RaftNode *node, const RaftAction *action)
 					   (unsigned long long) action->u.lost.agrees)));
 }
 
+/* Executes RAFT_ACTION_CONTRADICTED: stops this node for good. */
+static void
+execute_contradicted(RaftNode *node, const RaftAction *action)
+{
+	const char *leader = raft_node_member_name(node, action->u.contradicted.leader);
+
+	raft_stop_contradicted_node(psprintf("Its leader \"%s\" has replaced entry %llu.", leader,
+										 (unsigned long long) action->u.contradicted.index));
+}
+
 /*
  * Executes RAFT_ACTION_CONFIG: makes the configuration at this log index the active one.  Passes
  * its members to the network layer, copies them into *node, and publishes the configuration for
@@ -586,6 +597,9 @@ execute_action(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 			break;
 		case RAFT_ACTION_PEER_LOST:
 			execute_peer_lost(node, action);
+			break;
+		case RAFT_ACTION_CONTRADICTED:
+			execute_contradicted(node, action);
 			break;
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
 			if (action->u.needed.stuck)

@@ -43,6 +43,9 @@
  */
 #define COMMIT_NOTICE_US		5000
 
+/* After its start, a node waits at most this many election timeouts for the members' answers. */
+#define ANSWER_TIMEOUTS			5
+
 bool		raft_node_opening_log = false;
 
 /* --- settings --- */
@@ -507,9 +510,17 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 	raft_node_start_reads(node, recovery.boot_count);
 	find_transactions(node, recovery.boot.last);
 	raft_proposals_open(group);
+	raft_group_set_restored_peer(group, 0);
 
-	node->now = raft_now();
+	node->now = node->booted_at = raft_now();
 	event.u.boot = &recovery.boot;
 	raft_node_step(node, &event);
 	return node;
+}
+
+bool
+raft_node_awaits_answers(RaftNode *node)
+{
+	return node->now < node->booted_at + ANSWER_TIMEOUTS * raft_election_timeout() &&
+		!raft_peers_were_tried(node->peers);
 }

@@ -123,6 +123,31 @@ note_caught_up(RaftNode *node, const RaftStatus *status, TimestampTz now)
 		out->caught_up_at = now;
 }
 
+/*
+ * Publishes whether a leader's majority includes this node, for yield_to_majority() in peer_log.c.
+ * That stays true through an election, which the return of a node with a higher term can cause.
+ */
+static void
+note_quorum(RaftNode *node, const RaftStatus *status)
+{
+	RaftTime	timeout = raft_election_timeout();
+
+	if (node->now >= node->quorum_seen + timeout)
+		node->quorum_since = 0;
+
+	/* A node that was set back hears its leader, too, before or although members refuse it. */
+	if (status->has_quorum && !raft_node_awaits_answers(node) &&
+		(status->role == RAFT_LEADER || raft_peer_is_reached(node->peers, status->leader)))
+	{
+		node->quorum_seen = node->now;
+		if (node->quorum_since == 0)
+			node->quorum_since = node->now;
+	}
+	raft_peers_set_has_quorum(node->peers, node->quorum_since != 0);
+	node->status.has_lasting_quorum = node->quorum_since != 0 &&
+		node->quorum_seen >= node->quorum_since + timeout;
+}
+
 static RaftTerm
 term_at(void *core, RaftIndex index)
 {
@@ -174,6 +199,7 @@ raft_node_publish(RaftNode *node)
 	out->durable = status->durable;
 	out->commit = status->commit;
 	note_caught_up(node, status, now);
+	note_quorum(node, status);
 	out->floor = status->floor;
 	out->remote_applied = Max(out->remote_applied, status->remote_applied);
 	if (status->awaited > raft_group_awaited(group))

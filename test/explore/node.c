@@ -257,6 +257,9 @@ execute(NodeState *state, const Event *event, const RaftActions *actions, Result
 			case RAFT_ACTION_PEER_LOST:
 				blame(result, "a peer is said to have lost what it has");
 				break;
+			case RAFT_ACTION_CONTRADICTED:
+				blame(result, "a leader has replaced a committed entry");
+				break;
 			case RAFT_ACTION_SNAPSHOT_NEEDED:
 				blame(result, "a log that was never compacted cannot be continued");
 				break;

@@ -49,21 +49,13 @@ typedef struct Host
 
 static jmp_buf stopped;
 
-/* Assertions that stop the node if a leader violates Raft; see append.c and membership.c. */
-static const char *const designed[] = {
-	"first > core->commit",
-	"first > core->verified",
-	"from > core->configs[0].index",
-	"message->entries[n - 1].term == core->trail.base_term"
-};
-
 void
 raft_host_panic(void *host, const char *file, int line, const char *what)
 {
 	(void) host;
-	for (size_t i = 0; i < sizeof(designed) / sizeof(designed[0]); i++)
-		if (strcmp(what, designed[i]) == 0)
-			longjmp(stopped, 1);
+	/* the leader has changed its own log within its term; see append.c */
+	if (strcmp(what, "first > core->verified") == 0)
+		longjmp(stopped, 1);
 	fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, what);
 	abort();
 }
@@ -182,6 +174,8 @@ execute(Host *host, const RaftEvent *event, const RaftAction *action)
 		case RAFT_ACTION_PEER_LOST:
 			fuzz_check(action->u.lost.agrees < action->u.lost.confirmed);
 			break;
+		case RAFT_ACTION_CONTRADICTED:
+			longjmp(stopped, 1);
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
 			/* a leader that is stuck finds its source without a message */
 			fuzz_check(action->u.needed.from != 0 &&

@@ -412,7 +412,8 @@ is_succeeded(Sim *sim, void *arg)
 	const Node *former = arg;
 
 	for (RaftNodeId i = 1; i <= sim->n; i++)
-		if (sim->nodes[i].status.role == RAFT_LEADER && sim->nodes[i].status.term > former->status.term)
+		if (sim->nodes[i].status.role == RAFT_LEADER &&
+			sim->nodes[i].status.term > former->status.term)
 			return true;
 	return false;
 }
@@ -435,7 +436,7 @@ lesson_reset_leader_gives_up_first(Sim *sim)
 			node_step(sim, leader, &(RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = i});
 		connections_break(sim, leader->id);
 		sim_check(sim, cluster_until(sim, 1500 * MS, MS, is_succeeded, leader), "nobody takes over");
-		sim_check(sim, leader->status.quorum_until <= node_clock(sim, leader), "two nodes act as leaders");
+		sim_check(sim, leader->status.quorum_until <= node_clock(sim, leader), "two nodes lead");
 		cluster_connect(sim, leader->id);
 	}
 }

@@ -449,6 +449,10 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 					  (unsigned long long) action->u.lost.agrees);
 			check_lost(sim, node, &sim->nodes[action->u.lost.peer], action->u.lost.confirmed);
 			break;
+		case RAFT_ACTION_CONTRADICTED:
+			sim_check(sim, false, "node %u stops: its leader has replaced the committed entry %llu",
+					  node->id, (unsigned long long) action->u.contradicted.index);
+			break;
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
 			sim_trace(sim, "n%u  needs a snapshot of %llu", node->id,
 					  (unsigned long long) action->u.needed.at_least);

@@ -38,7 +38,7 @@ sub gives_up
 	my ($holder, $when) = @_;
 
 	$cluster->becomes([$leader], $locks, 0, "a leader releases its advisory locks $when");
-	is($holder->value('SELECT n FROM price'), undef, "a leader's session reads nothing $when");
+	ok($holder->query('SELECT n FROM price')->{lost}, "a leader's session reads nothing $when");
 	is($cluster->value($leader, 'SELECT raft_is_leader()'), 'f', "raft_is_leader() is false $when");
 	return;
 }

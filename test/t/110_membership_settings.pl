@@ -232,8 +232,11 @@ $cluster->halt('a');
 RaftListed::write_password_file(password => 'wrong');
 like(
 	($cluster->node('d')->psql('app', 'SELECT raft_start()'))[2],
-	qr/WARNING: +could not ask node "b"/,
-	'raft_start() warns of servers that it cannot ask');
+	qr/ERROR: +could not ask node "a"/,
+	'raft_start() begins no group while it cannot ask a listed server');
+$cluster->configure(['d'], members => 'd=127.0.0.1:1');
+$cluster->becomes(['d'], 'SHOW raft_pg.members', 'd=127.0.0.1:1', 'the others are left out');
+run('d', 'SELECT raft_start()');
 is($cluster->value('d', 'INSERT INTO item VALUES (2) RETURNING id', user => 'plain'),
 	2, 'an adopted database takes writes before any other server has joined');
 RaftListed::write_password_file();

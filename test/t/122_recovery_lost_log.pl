@@ -27,9 +27,11 @@ while ($leader eq $forgetful)
 $cluster->node($away)->stop('fast');
 ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged by two of three")
   foreach 1 .. 3;
+$cluster->node($forgetful)->stop('fast');
+$cluster->node($leader)->safe_psql('postgres', 'SELECT raft_stop()');
+$cluster->locally($leader, 'DELETE FROM raft.peers');
 $cluster->node($leader)->stop('fast');
 
-$cluster->node($forgetful)->stop('fast');
 $cluster->node($away)->start;
 $cluster->locally($away, 'DELETE FROM raft.peers');
 RaftDirectory::set_back($cluster->node($forgetful), $image);
@@ -42,25 +44,23 @@ ok( $cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetfu
 my $node = $cluster->node($leader);
 my $log  = -s $node->logfile;
 $node->start;
-$cluster->locally($leader, 'DELETE FROM raft.peers');
+$node->safe_psql('postgres', 'SELECT raft_start()');
 my $postmaster = $node->{_pid};
 ok($cluster->wait_state($leader, state => 'failed'),
 	'a node that has committed entries which its new leader does not have stops with an error');
 like(
 	$cluster->state($leader)->{reason} // '',
-	qr/Raft consistency check failed.*Assertion/,
-	'a node that finds committed entries replaced reports a failed consistency check');
-like(
-	PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
-	qr/HINT:  A member was probably set back.*the last leader first/,
-	'the log of a failed consistency check has a hint where to look');
+	qr/continued from an older state.*has replaced entry \d+/,
+	'a node that finds committed entries replaced says so');
+unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
+	qr/Assertion/, 'replaced entries fail no assertion');
 is( $node->safe_psql(
 		'postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
 	3,
-	'a node that has failed its consistency check still holds the commands');
+	'a node whose entries were replaced still holds the commands');
 unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
-	qr/PANIC|reinitializing/, 'a failed consistency check does not crash the server');
+	qr/PANIC|reinitializing/, 'a replaced entry does not crash the server');
 is((split /\n/, PostgreSQL::Test::Utils::slurp_file($node->data_dir . '/postmaster.pid'))[0],
-	$postmaster, 'a failed consistency check does not restart the postmaster');
+	$postmaster, 'a replaced entry does not restart the postmaster');
 
 done_testing();

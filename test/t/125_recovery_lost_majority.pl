@@ -39,16 +39,14 @@ ok($cluster->wait_leader($ahead), 'a survivor leads after raft_recover()');
 is($cluster->digest($ahead), $digest, 'a survivor keeps all its data through raft_recover()');
 ok($cluster->propose($ahead, 'alone'), 'a survivor takes commands after raft_recover()');
 
-# --- the others come back: to the former group ---
+# --- the others come back, and would be a majority of the former group ---
 
 $cluster->start_again($leader, $dead);
-my $other = $cluster->wait_leader($leader, $dead, $behind);
-ok($other, 'the former members, which are a majority again, have their own group');
-ok( $cluster->propose($other, 'in the former group'),
-	'the former members take commands in their own group');
-is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"),
-	0,
-	'the commands of the former group do not get into the recovered one');
+$cluster->becomes(
+	[ $leader, $dead, $behind ],
+	qq{SELECT state = 'failed' AND reason ~ 'replaced by raft_recover.* "$ahead"' FROM raft_state()},
+	't',
+	'the former members stop, and say why');
 is($cluster->state($ahead)->{role},
 	'leader', "the former group does not disturb the recovered group's leader");
 

@@ -16,12 +16,15 @@ my $clock   = RaftClock->new;
 my @all     = $cluster->names;
 my $backups = 0;
 
-# Starts the former members, against all advice, and waits until they have a leader of their own.
+# Starts the former members against all advice, while they cannot reach a.  They elect a leader of their own, which
+# commits a row.  Then a returns.
 sub split_group
 {
 	leave_out_others();
+	stop('a');
 	$cluster->start_again(qw(b c));
-	return $cluster->wait_leader(qw(b c));
+	$cluster->on_leader('CREATE TABLE IF NOT EXISTS stray AS SELECT 1', qw(b c));
+	return $cluster->start_again('a');
 }
 
 # Follows the remedy for b and c.  A test: their old directories have what clients have written there.
@@ -31,17 +34,15 @@ sub empty_outcasts
 
 	foreach my $name (qw(b c))
 	{
-		my $old = start_empty($name);
-		my @ids = RaftPlants::stray_rows($name) or next;
 		my $output;
 
 		run_log(
-			[ qw(postgres --single -c shared_preload_libraries= -D), $old, 'app' ],
-			'<', \"SELECT count(*) AS n FROM witnessed WHERE id IN (@{[ join ',', @ids ]})\n",
+			[ qw(postgres --single -c shared_preload_libraries= -D), start_empty($name), 'app' ],
+			'<', \"SELECT count(*) AS n FROM stray\n",
 			'>', \$output);
 		$n_rows += $1 if $output =~ /n = "(\d+)"/;
 	}
-	return is($n_rows, 1,
+	return cmp_ok($n_rows, '>=', 1,
 		"the old directory of the former group's leader has what was written there");
 }
 
@@ -90,9 +91,8 @@ my @plants = (
 			a => "b former member; c former member; $alone",
 			b => 'b replaced group a',
 			c => 'c replaced group a' },
-		never    => $revives,
-		outcasts => [qw(b c)],
-		remedy   =>
+		never  => $revives,
+		remedy =>
 		  'Stop this server, and start no other member of its group. Move its data directory away, and start an empty server in its place. The old directory has what clients have written here since.',
 		follow => \&empty_outcasts },
 	{   problem => 'replaced group',
@@ -103,14 +103,13 @@ my @plants = (
 		never   => $revives,
 		follow  => sub { start_empty($_[0]{node}) },
 		clean   => sub { start_empty('c') } },
-	{   problem  => 'former member',
-		case     => 'it has a leader, and the caller is in another database',
-		plant    => \&split_group,
-		ask      => { dbname => 'app' },
-		shows    => { a      => qr/^[bc] former member; $alone$/ },
-		never    => $revives,
-		outcasts => [qw(b c)],
-		follow   => \&empty_outcasts },
+	{   problem => 'former member',
+		case    => 'it has had a leader, and the caller is in another database',
+		plant   => \&split_group,
+		ask     => { dbname => 'app' },
+		shows   => { a      => qr/^[bc] former member; $alone$/ },
+		never   => $revives,
+		follow  => \&empty_outcasts },
 	{   problem => 'in recovery',
 		plant   => sub { restore(qw(a b c)) },
 		shows   => 'a in recovery',

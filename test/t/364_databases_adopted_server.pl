@@ -179,8 +179,9 @@ is($cluster->error($cluster->wait_leader, $_), '', "the restored servers execute
 
 $cluster->empty(qw(a b));
 fill('c', sub { $cluster->node('c')->psql('postgres', $dump, on_error_stop => 0) });
-perform('From one server to three', steps => [2], 'the existing server' => 'c');
+$cluster->configure([qw(a c)], members => $cluster->list(qw(a c)));
 $cluster->start_again('a');
+perform('From one server to three', steps => [2], 'the existing server' => 'c');
 ok(servers(qw(a c)), "a restored pg_dumpall of a member is adopted with both databases");
 is(items('a'), '{1}', "a server that joins gets the dump's rows");
 

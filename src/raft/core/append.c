@@ -162,7 +162,7 @@ store_entries(RaftCore *core, const RaftMessage *message, uint32_t skip)
 
 	if (first <= core->trail.last)
 	{
-		/* committed entries never change; only an incorrect leader would replace them */
+		/* committed entries never change; see stop_if_contradicted() */
 		raft_assert(core, first > core->commit);
 		/* a leader never rewrites its own log within its term */
 		raft_assert(core, first > core->verified);
@@ -229,6 +229,40 @@ follow_commit(RaftCore *core, const RaftMessage *message)
 	witness_release(core, raft_max(message->append.first, 1) - 1);
 }
 
+/*
+ * Stops the core, and returns true, if an append names another term than ours for a committed
+ * entry.
+ *
+ * That cannot happen in Raft, but it does if the leader's voters were restored from older copies.
+ * Following that leader, or taking its Raft snapshot, would destroy acknowledged commits.
+ */
+static bool
+stop_if_contradicted(RaftCore *core, const RaftMessage *message)
+{
+	RaftIndex	previous = message->append.previous;
+
+	/* only the newest configuration can be uncommitted */
+	RaftIndex	committed = raft_max(core->commit, core->configs[0].index);
+	RaftIndex	last = raft_min(core->trail.last, previous + message->n_entries);
+	RaftIndex	end = raft_min(committed, last);
+
+	for (RaftIndex index = raft_max(previous, core->trail.first - 1); index <= end; index++)
+	{
+		RaftTerm	term = index == previous ? message->append.previous_term :
+			message->entries[index - previous - 1].term;
+		RaftAction *action;
+
+		if (term == trail_term_at(&core->trail, index))
+			continue;
+		action = raft_add_action(core, RAFT_ACTION_CONTRADICTED);
+		action->u.contradicted.leader = message->from;
+		action->u.contradicted.index = index;
+		core->stopped = true;
+		return true;
+	}
+	return false;
+}
+
 /* Handles AppendEntries of our own term from its possible leader; the caller handles others. */
 void
 append_receive(RaftCore *core, const RaftMessage *message)
@@ -240,6 +274,8 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	raft_assert(core, message->term == core->term);
 	/* a term has only one leader: the sender is a stranger, or two nodes have the same identity */
 	if (core->role == RAFT_LEADER || (core->leader != 0 && core->leader != message->from))
+		return;
+	if (stop_if_contradicted(core, message))
 		return;
 	if (core->leader != message->from)
 		convert_to(core, RAFT_FOLLOWER, core->term, message->from);

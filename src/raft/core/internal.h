@@ -118,8 +118,8 @@ typedef struct RaftProgress
 	RaftIndex	told_commit;	/* newest commit index sent to it */
 	RaftTime	sent;			/* time of the last message to it */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
-	bool		broken;			/* true if our connection to it has broken, and it has not
-								 * answered on a new one */
+	bool		broken;			/* true if our connection to it has broken, and it has not answered
+								 * on a new one */
 	RaftIndex	goal;			/* we measure catching up in rounds; this one ends when "match"
 								 * reaches this log index */
 	RaftTime	goal_set;		/* when that round started; "goal" was our last log index then */
@@ -200,7 +200,8 @@ struct RaftCore
 	uint64_t	random;			/* state of the random number generator */
 
 	bool		booted;
-	bool		stopped;		/* a write failed; the core does nothing any more */
+	bool		stopped;		/* a write failed, or the leader contradicts what is committed; the
+								 * core does nothing any more */
 	RaftTime	now;			/* time of the current event */
 	const RaftEvent *event;		/* the current event */
 	RaftIndex	step_first;		/* leader: first entry appended in this step; 0 = none */

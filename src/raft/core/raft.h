@@ -453,8 +453,8 @@ typedef struct RaftEvent
 								 * what a truncation frees */
 			uint64_t	unreached;	/* with an APPEND: raft_node_bit() of each member that our
 									 * messages would not reach now */
-			bool		sender_is_down; /* our connection to the sender has broken or was
-										 * refused, and no new one is open yet */
+			bool		sender_is_down; /* our connection to the sender has broken or was refused,
+										 * and no new one is open yet */
 		}			receive;
 		struct
 		{
@@ -498,6 +498,8 @@ typedef enum RaftActionType
 	RAFT_ACTION_REFUSED,
 	RAFT_ACTION_ROLE,
 	RAFT_ACTION_PEER_LOST,
+	RAFT_ACTION_CONTRADICTED,	/* the leader has replaced an entry that is committed here, so
+								 * other members have lost entries; the core has stopped */
 	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated for as long
 									 * as that lasts */
 	RAFT_ACTION_TRANSFER,
@@ -590,6 +592,11 @@ typedef struct RaftAction
 			RaftIndex	confirmed;	/* it had confirmed the entries up to here */
 			RaftIndex	agrees; /* its log agrees with ours up to here at most */
 		}			lost;
+		struct
+		{
+			RaftNodeId	leader;
+			RaftIndex	index;	/* the entry for which that leader has another one */
+		}			contradicted;
 		struct
 		{
 			RaftNodeId	from;	/* a possible source of the Raft snapshot; any other node with a

@@ -437,12 +437,10 @@ note_answer(RaftCore *core, const RaftMessage *answer, uint64_t room)
 	if (core->role != RAFT_LEADER || progress == NULL || answer->round < progress->session)
 		return NULL;
 	progress->contact = core->now;
+	progress->broken = core->event->u.receive.sender_is_down;	/* it came another way */
 	progress->room = room;
 	progress->answered = raft_max(progress->answered, answer->round);
 	lease_answered(progress, answer->round);
-
-	/* answers come on another connection, so this one may be from before ours broke */
-	progress->broken = core->event->u.receive.sender_is_down;
 	return progress;
 }
 

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define NUMBERS		72
+#define NUMBERS		80
 
 /* --- introduction --- */
 
@@ -41,6 +41,7 @@ raft_introduction_encode(uint8_t *out, size_t out_size, const RaftIntroduction *
 	put_u64(out + 48, introduction->term);
 	put_u64(out + 56, introduction->major_version);
 	put_u64(out + 64, introduction->upgraded_at);
+	put_u64(out + 72, introduction->has_quorum);
 	at += put_text(out + at, &introduction->environment);
 	at += put_text(out + at, &introduction->place);
 	at += put_text(out + at, &introduction->former);
@@ -83,6 +84,7 @@ raft_introduction_decode(const uint8_t *bytes, size_t size, RaftIntroduction *in
 	introduction->term = get_u64(numbers + 48);
 	introduction->major_version = get_u64(numbers + 56);
 	introduction->upgraded_at = get_u64(numbers + 64);
+	introduction->has_quorum = get_u64(numbers + 72) != 0;
 	if (!get_text(bytes, size, &at, &introduction->environment) ||
 		!get_text(bytes, size, &at, &introduction->place) ||
 		!get_text(bytes, size, &at, &introduction->former))

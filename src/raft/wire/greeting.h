@@ -14,7 +14,7 @@
  *		 0	uint32	size of the numbers, including this one
  *		 4	uint32	sender
  *		 8	uint64	log, recipient's log, boot, incarnation, last index, term,
- *					major version, index of the upgrade
+ *					major version, index of the upgrade, 1 if it has a quorum
  *		 ..	texts, each after its size (uint32): environment, place, former starts
  * Hello:
  *		 0	uint16	protocol version
@@ -56,6 +56,7 @@ typedef struct RaftIntroduction
 	RaftTerm	term;			/* its current term */
 	uint64_t	major_version;	/* major version of its PostgreSQL, such as 15 */
 	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
+	bool		has_quorum;		/* a leader's majority includes it, or did until a moment ago */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
 	RaftBytes	former;			/* random IDs of the sender's earlier starts, as an array of uint64 */

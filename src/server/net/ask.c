@@ -161,6 +161,7 @@ failed_to_connect(Question *question)
 	raft_stream_error_of_connection(question->conn, &error);
 	question->answer->is_not_ready = raft_stream_error_is_not_ready(&error);
 	question->answer->is_of_other_group = strcmp(error.sqlstate, unpack_sql_state(RAFT_ERRCODE_OTHER_GROUP)) == 0;
+	question->answer->lacks_database = strcmp(error.sqlstate, "3D000") == 0;
 	question->answer->routine = pstrdup(error.routine);
 	fail_question(question, error.reason);
 }

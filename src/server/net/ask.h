@@ -58,6 +58,7 @@ typedef struct RaftAnswer
 	bool		reached;		/* a session was opened; the query may still have failed */
 	bool		is_member;		/* the server has passed RAFT_REQUIRE_MEMBER, or would have */
 	bool		is_of_other_group;	/* it has refused us, because it belongs to another group */
+	bool		lacks_database; /* it has refused us, because it has no such database */
 	char	   *error;			/* why connecting or the query failed; NULL = success */
 	bool		has_timed_out;	/* the error is that the member has not answered in time */
 	bool		is_not_ready;	/* the error only says that its server or node starts or stops */

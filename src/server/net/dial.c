@@ -324,6 +324,7 @@ begin_streaming(RaftLink *link, RaftTime now)
 	raft_link_end_dialing(link);
 	link->opened = true;
 	link->is_down = false;
+	link->was_tried = true;
 	link->clone_since = 0;
 	link->stats.connects++;
 	strlcpy(link->stream_conninfo, link->conninfos[link->source], sizeof(link->stream_conninfo));

@@ -239,6 +239,23 @@ raft_peers_set_last_entry(RaftPeers *peers, RaftIndex last, RaftTerm term)
 }
 
 void
+raft_peers_set_has_quorum(RaftPeers *peers, bool has_quorum)
+{
+	peers->self.introduction.has_quorum = has_quorum;
+}
+
+bool
+raft_peers_were_tried(RaftPeers *peers)
+{
+	for (int i = 0; i < peers->n_links; i++)
+	{
+		if (!peers->links[i].guest && !peers->links[i].was_tried)
+			return false;
+	}
+	return true;
+}
+
+void
 raft_peers_reconnect_now(RaftPeers *peers)
 {
 	for (int i = 0; i < peers->n_links; i++)

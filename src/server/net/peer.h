@@ -42,7 +42,10 @@
  */
 #define RAFT_ERRCODE_CLONE			MAKE_SQLSTATE('5', '7', 'R', '0', '1')
 
-/* SQLSTATE with which a stream is refused because its sender was set back to an earlier state. */
+/*
+ * SQLSTATE with which a stream is refused because its sender was set back to an earlier state, or
+ * its group was replaced.  The sender then stops (outdated.c).
+ */
 #define RAFT_ERRCODE_SET_BACK		MAKE_SQLSTATE('5', '5', 'R', '0', '6')
 
 struct Port;
@@ -160,6 +163,12 @@ extern void raft_peers_set_listed(RaftPeers *peers, RaftNodeId id, const char *c
  * a stream.
  */
 extern void raft_peers_set_last_entry(RaftPeers *peers, RaftIndex last, RaftTerm term);
+
+/* Stores what this node reports as RaftIntroduction.has_quorum whenever it opens a stream. */
+extern void raft_peers_set_has_quorum(RaftPeers *peers, bool has_quorum);
+
+/* Returns true if each member has accepted a stream of this process, or has failed to. */
+extern bool raft_peers_were_tried(RaftPeers *peers);
 
 /*
  * Schedules an immediate attempt to connect to each member whose link is waiting after a failure.

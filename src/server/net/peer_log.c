@@ -18,7 +18,8 @@
  *	  it was reset to an earlier state since its last start.
  *
  * A node that is refused for one of the last two reasons stops.  Otherwise a majority of such nodes
- * would elect a leader without the member that has the newest state.
+ * would elect a leader without the member that has the newest state.  If that has already
+ * happened while we were away, we stop instead: see yield_to_majority().
  *
  * A disk image of a running node can pass all these checks, since it looks like that node after a
  * power cut.  If we accepted its start, we would refuse the original from then on.  So we accept no
@@ -30,14 +31,12 @@
 #include "raft_pg.h"
 
 #include "access/xact.h"
-#include "catalog/pg_shseclabel.h"
 #include "datatype/timestamp.h"
 #include "miscadmin.h"
-#include "server/instance/node_label.h"
+#include "server/group/status.h"
 #include "server/net/peer.h"
 #include "server/net/peer_log.h"
 #include "server/tables/peers.h"
-#include "storage/lmgr.h"
 #include "util/catch_errors.h"
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
@@ -45,10 +44,33 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
-#define SET_BACK_ADVICE \
-	"Replace this node by an empty server.  If the group has no leader, first call raft_recover() on a node that still runs."
-
 /* --- checks --- */
+
+/*
+ * Called for a connecting node that was set back.  If it is too late to keep it out, makes our own
+ * node stop, and raises an error after which the caller continues.
+ *
+ * A majority has then elected a leader with its help, and takes writes.  Stopping the caller would
+ * not bring back our commits, but could leave no majority.  Nor can we wait for the core to find
+ * the contradiction, since that leader may have used a term again in which we have other entries.
+ */
+static void
+yield_to_majority(const RaftCaller *caller)
+{
+	RaftGroup  *group = raft_group_require();
+	RaftGroupStatus status;
+
+	/* If we have a majority ourselves, the caller is a copy that only remembers having had one. */
+	raft_group_get_status(group, &status);
+	if (!caller->intro.has_quorum || status.has_lasting_quorum)
+		return;
+	raft_group_set_restored_peer(group, caller->intro.id);
+	raft_group_wake_node(group);
+	ereport(ERROR,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("this Raft node stops, because it has seen a newer state of node \"%s\"",
+					caller->name)));
+}
 
 /*
  * Raises an error if the connecting node has been restored from an older copy.  A node draws a
@@ -66,6 +88,7 @@ check_start(const RaftCaller *caller, const RaftPeerRow *known)
 		caller->intro.boot > known->boot &&
 		raft_introduction_remembers(&caller->intro, known->incarnation))
 		return;
+	yield_to_majority(caller);
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_SET_BACK),
 			 errmsg("Raft node \"%s\" is in an older state than before", caller->name),
@@ -85,6 +108,7 @@ check_progress(const RaftCaller *caller, const RaftPeerRow *known)
 {
 	if (caller->intro.last >= known->acknowledged && caller->intro.term >= known->term)
 		return;
+	yield_to_majority(caller);
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_SET_BACK),
 			 errmsg("Raft node \"%s\" has lost a part of its log", caller->name),
@@ -191,35 +215,6 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	 * synchronous standby is down.
 	 */
 	raft_set_local("synchronous_commit", "local");
-}
-
-/*
- * Stops this node because a peer has found that it was set back to an earlier state.  We record that in the
- * database's label, so that the node stays stopped after a restart, when that peer may be down.  The node no
- * longer serves its group, so it may wait for locks here.  We put the advice into the error's detail, not its
- * hint, because raft_state() shows only the detail.
- *
- * With raft_pg.databases = '*', the main group also stops the other groups.  The newer member may have dropped one
- * of their databases, and then cannot refuse anybody in it.  Several node workers can be here at once, so a lock
- * lets them change the labels in turn.
- */
-void
-raft_stop_set_back_node(const char *peer, const char *reason)
-{
-	StartTransactionCommand();
-	PushActiveSnapshot(GetTransactionSnapshot());
-	raft_set_local("synchronous_commit", "local");
-	LockSharedObject(SharedSecLabelRelationId, InvalidOid, 0, ExclusiveLock);
-	raft_node_row_lock();
-	raft_autostart_stop();
-	if (raft_replicates_server() && raft_roles_database() == MyDatabaseId)
-		raft_fail_other_groups("this server is in an older state than before: " SET_BACK_ADVICE);
-	PopActiveSnapshot();
-	CommitTransactionCommand();
-	ereport(ERROR,
-			(errcode(RAFT_ERRCODE_SET_BACK),
-			 errmsg("node \"%s\" has seen a newer state of this node", peer),
-			 errdetail(SET_BACK_ADVICE "  The refusal was: %s", reason)));
 }
 
 /* --- progress --- */

@@ -95,10 +95,4 @@ extern void raft_high_water_store(RaftHighWater *marks);
  */
 extern long raft_high_water_store_when_due(RaftHighWater *marks);
 
-/*
- * Stops this node until raft_start() is called, and raises RAFT_ERRCODE_SET_BACK.  The node worker
- * calls this, outside a transaction, when the named peer has refused it with that code and "reason".
- */
-extern void raft_stop_set_back_node(const char *peer, const char *reason);
-
 #endif							/* RAFT_PEER_LOG_H */

@@ -39,6 +39,7 @@
 #include "server/group/workers.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/outdated.h"
 #include "server/net/peer.h"
 #include "server/net/refusals.h"
 #include "server/net/shutdown.h"
@@ -515,6 +516,7 @@ serve_stream(FunctionCallInfo fcinfo, RaftStream *stream)
 {
 	check_context(fcinfo);
 	read_call(fcinfo, stream);
+	raft_refuse_former_group(stream->group_id);
 	stream->group = running_group();
 	raft_check_recipient(stream->group, stream->group_id, stream->recipient);
 	stream->self = stream->group->node_id;

@@ -40,11 +40,13 @@ raft_stream_error_of_result(const PGresult *result, RaftStreamError *error)
 	const char *primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 	const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
 	const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	const char *routine = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
 
 	if (primary == NULL)
 		return;
 	snprintf(error->reason, sizeof(error->reason), detail ? "%s (%s)" : "%s", primary, detail);
 	strlcpy(error->sqlstate, sqlstate ? sqlstate : "", sizeof(error->sqlstate));
+	strlcpy(error->routine, routine ? routine : "", sizeof(error->routine));
 }
 
 /*

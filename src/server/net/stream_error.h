@@ -20,11 +20,11 @@ typedef struct RaftStreamError
 {
 	char		reason[1024];
 	char		sqlstate[6];	/* SQLSTATE from the peer's server; "" = there is none */
-	char		routine[NAMEDATALEN];	/* C function that has refused a connection, or "" */
+	char		routine[NAMEDATALEN];	/* C function that has raised the error, or "" */
 } RaftStreamError;
 
 /*
- * Copies the server's error message, with its detail, and the SQLSTATE from a query result to
+ * Copies the server's error message, with its detail, SQLSTATE and routine, from a query result to
  * *error.  Leaves *error unchanged if the result has no error message.
  */
 extern void raft_stream_error_of_result(const PGresult *result, RaftStreamError *error);

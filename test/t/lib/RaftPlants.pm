@@ -34,7 +34,6 @@ servers a, b and c, and a table of plants.  Each plant begins with a sound group
   clean     a function that makes the group sound again, if other findings outlast this one
   ask       options for the sessions that call raft_check(), by default as a superuser in "postgres"
   never     a pattern for advice that no server may give in any database, from the plant until the finding is gone
-  outcasts  servers that take writes beside the group once the problem is planted; see RaftPlants::stray_rows()
 
 A client tries to write on every server before the plant, while the finding shows, and when it is gone.
 
@@ -67,7 +66,6 @@ my @databases = qw(postgres app);
 my $cluster;
 my $last_id = 0;
 my %acknowledged;    # by database, the ids of the rows that the group has committed
-my %strays;          # by outcast, those that it has committed in "app"
 
 # --- for the plants ---
 
@@ -133,9 +131,6 @@ sub wait_no_error
 			$findings && !any { $_->{severity} eq 'error' } @$findings;
 		});
 }
-
-# Returns the ids of the rows that this outcast has committed in "app", and that the group therefore does not have.
-sub stray_rows { return @{ delete $strays{ $_[0] } // [] }; }
 
 # --- findings ---
 
@@ -229,8 +224,7 @@ sub write_rows
 # two attempts can look like two leaders, but only those remain.
 sub check_writers
 {
-	my ($least, $property, @outcasts) = @_;
-	my %is_outcast = map { $_ => 1 } @outcasts;
+	my ($least, $property) = @_;
 	my @wrong;
 
 	foreach my $database (@databases)
@@ -240,10 +234,7 @@ sub check_writers
 		$cluster->wait_until(
 			"the writers of $database",
 			sub {
-				@writers = write_rows(
-					$database,
-					$acknowledged{$database} //= [],
-					grep { !$is_outcast{$_} } running());
+				@writers = write_rows($database, $acknowledged{$database} //= [], running());
 				@writers >= $least && @writers <= 1;
 			}) or push @wrong, "$database: @writers";
 	}
@@ -306,11 +297,7 @@ sub prove_plant
 	  if $plant->{detail};
 	is($finding->{remedy}, $plant->{remedy},
 		"the remedy for $title is the one that this test follows");
-	check_writers(
-		0,
-		"at most one server of the group takes writes during $title",
-		@{ $plant->{outcasts} // [] });
-	write_rows('app', $strays{$_} = [], $_) foreach @{ $plant->{outcasts} // [] };
+	check_writers(0, "at most one server takes writes during $title");
 
 	$plant->{follow}->($finding);
 	my $is_gone = $cluster->wait_until(

@@ -135,7 +135,7 @@ core_lowered_timeout(Sim *sim)
 	patient.election_timeout *= 100;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &patient});
 	sim_check(sim, solo.core->election_deadline == deadline, "the campaign is put off");
-	solo_receive(&solo, solo_append(1, 1, 0, 1, NULL, 0));
+	solo_receive(&solo, solo_append(1, 1, 1, 1, NULL, 0));
 	sim_check(sim, solo.core->election_deadline >= solo.now + patient.election_timeout,
 			  "the leader's message has not restarted the timer");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &usual});
@@ -740,7 +740,9 @@ core_quorum_of_broken_peers(Sim *sim)
 
 		for (uint32_t n_broken = 1; n_broken < n; n_broken++)
 		{
-			solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 1 + n_broken});
+			RaftEvent	broken = {.type = RAFT_EVENT_PEER_UNREACHABLE,.u.peer = 1 + n_broken};
+
+			solo_step(&solo, broken);
 			sim_check(sim, solo.status.quorum_until ==
 					  solo.now + (n_broken > n / 2 ? 200 * MS : SOLO_TIMEOUT),
 					  "wrong end of the quorum with %u of %u voters unreachable", n_broken, n);
@@ -851,6 +853,23 @@ core_first_after_compaction(Sim *sim)
 			  "it does not give way");
 }
 
+/* Checks that this append stops the core, which keeps its log and asks for no snapshot. */
+static void
+expect_contradiction(Solo *solo, RaftMessage append, RaftIndex index)
+{
+	RaftIndex	last = solo->status.last;
+	const RaftAction *told;
+
+	solo_receive(solo, append);
+	told = solo_action(solo, RAFT_ACTION_CONTRADICTED);
+	sim_check(solo->sim, told != NULL && told->u.contradicted.leader == 2 &&
+			  told->u.contradicted.index == index, "the host is not told");
+	sim_check(solo->sim, solo_action(solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL &&
+			  solo->status.last == last, "committed entries are given up");
+	solo_durable(solo);
+	sim_check(solo->sim, solo->actions->n == 0, "the core continues");
+}
+
 /*
  * Members were restored from old clones, and elected a leader that does not have entries that are
  * committed here.  If we agree with its heartbeat, that says nothing about later entries.
@@ -870,7 +889,20 @@ core_leader_misses_committed(Sim *sim)
 	solo_durable(&solo);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 1,
 			  "entries are acknowledged that the leader may not have");
-	expect_stop(sim, solo_receive(&solo, conflict), "first > core->commit");
+	expect_contradiction(&solo, conflict, 2);
+}
+
+/* The same, if that leader can only offer a snapshot, or if we have dropped the entry. */
+static void
+core_dropped_entry_is_contradicted(Sim *sim)
+{
+	Solo		solo = solo_boot_compacted(sim);
+	RaftMessage heartbeat = solo_append(3, 4, 3, 4, NULL, 0);
+
+	heartbeat.append.first = 5;
+	expect_contradiction(&solo, heartbeat, 4);
+	solo = solo_boot_compacted(sim);
+	expect_contradiction(&solo, solo_append(3, 3, 2, 4, (RaftTerm[]) {3, 3}, 2), 4);
 }
 
 /* --------------------------------------------------------------- leaders */
@@ -1023,6 +1055,7 @@ const SimTest core_tests[] = {
 	{"core_many_writes", "unit", 0, 1, core_many_writes},
 	{"core_first_after_compaction", "unit", 0, 1, core_first_after_compaction},
 	{"core_leader_misses_committed", "unit", 0, 1, core_leader_misses_committed},
+	{"core_dropped_entry_is_contradicted", "unit", 0, 1, core_dropped_entry_is_contradicted},
 	{"core_refused_campaigns", "unit", 0, 5, core_refused_campaigns},
 	{"core_batch_of_one_step", "unit", 0, 1, core_batch_of_one_step},
 	{"core_lowered_timeout", "unit", 0, 1, core_lowered_timeout},

@@ -210,6 +210,17 @@ $node->restart;
 $cluster->settle;
 is($cluster->differences($leader), '', 'the member then equals the others');
 
+# The member's own setting makes the Raft snapshot replace the row that holds the fallback settings.
+$cluster->in_database(
+	postgres => sub {
+		$cluster->locally($other, 'ALTER ROLE ALL SET jit = on');
+		$cluster->execute($other, "SELECT raft_repair('$leader')");
+	});
+$cluster->becomes(
+	$other, "$stored AND setconfig::text !~ 'jit'",
+	1,      'a Raft snapshot leaves the fallback settings');
+$cluster->settle;
+
 # --- the end of a membership ---
 
 $cluster->node($other)->safe_psql('postgres', 'SELECT raft_leave()');

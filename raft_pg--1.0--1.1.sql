@@ -22,3 +22,9 @@ BEGIN
 END
 $$;
 GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()
+
+-- pg_stats must not show what pg_read_all_data may not read (src/server/tables/grants.c).  The
+-- other tables with secrets have only one row, of which ANALYZE keeps no value.
+ALTER TABLE raft.peers ALTER log_id SET STATISTICS 0;
+ALTER TABLE raft.settings ALTER value SET STATISTICS 0;
+ALTER TABLE raft.cross_group_changes ALTER records SET STATISTICS 0;

@@ -47,6 +47,7 @@ DROP TABLE mine;
 -- wait
 CREATE ROLE regress_raft_writer BYPASSRLS;
 GRANT pg_write_all_data, pg_read_all_data TO regress_raft_writer;
+GRANT SELECT ON raft.node, raft.peers, raft.failures TO regress_raft_writer;
 GRANT CREATE ON SCHEMA elsewhere TO regress_raft_writer;
 GRANT USAGE ON SCHEMA elsewhere TO regress_raft_writer;
 SET ROLE regress_raft_writer;

@@ -23,7 +23,7 @@ SELECT a.attrelid::regclass, a.attname FROM pg_depend d JOIN pg_attribute a ON a
 CREATE ROLE regress_raft_nobody;
 CREATE ROLE regress_raft_monitor IN ROLE pg_monitor;
 CREATE ROLE regress_raft_app;
-CREATE ROLE regress_raft_member REPLICATION;
+CREATE ROLE regress_raft_consumer REPLICATION;
 GRANT EXECUTE ON FUNCTION raft_start, raft_stop(), raft_propose(text, interval, uuid),
     raft_set_apply(regprocedure, interval), raft_set_apply(text, interval),
     raft_skip(bigint, boolean, interval), raft_skip_undone(bigint) TO regress_raft_app;
@@ -55,8 +55,8 @@ SELECT raft_stat_reset();
 CALL raft.stream(1, 1, gen_random_uuid(), 'a', 'b');
 RESET ROLE;
 
--- the role of a member can do only what members need
-SET ROLE regress_raft_member;
+-- REPLICATION does not make a member
+SET ROLE regress_raft_consumer;
 SELECT node, role, state FROM raft.report();
 SELECT * FROM raft.stat();
 SELECT * FROM raft_cluster;
@@ -114,7 +114,7 @@ RESET ROLE;
 
 DROP EXTENSION raft_pg;
 DROP FUNCTION superuser_function, own_function;
-DROP ROLE regress_raft_nobody, regress_raft_monitor, regress_raft_app, regress_raft_member;
+DROP ROLE regress_raft_nobody, regress_raft_monitor, regress_raft_app, regress_raft_consumer;
 
 -- starting a group of one can be granted; members can only be given by superusers, since the server
 -- connects to them with its own passwords

@@ -20,6 +20,7 @@ SELECT raft_propose('fails once');
 -- nobody else may change them, whatever their privileges
 CREATE ROLE regress_raft_writer;
 GRANT pg_write_all_data, pg_read_all_data TO regress_raft_writer;
+GRANT SELECT ON raft.node, raft.peers TO regress_raft_writer;
 GRANT USAGE ON SCHEMA raft TO regress_raft_writer;
 SET ROLE regress_raft_writer;
 DELETE FROM raft.applied;

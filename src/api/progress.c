@@ -12,6 +12,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/snapshot.h"
 #include "util/pg_private.h"
+#include "util/secrets.h"
 #include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_snapshots);
@@ -41,6 +42,7 @@ raft_sql_database_of(PG_FUNCTION_ARGS)
 static void
 put_received(FunctionCallInfo fcinfo, Oid database, const RaftSnapshotStatus *status, TimestampTz now)
 {
+	const char *error = raft_shown_error(status->error.sqlstate, status->error.message);
 	int64		left = raft_snapshot_time_left(status);
 	Row			row = {0};
 
@@ -58,7 +60,7 @@ put_received(FunctionCallInfo fcinfo, Oid database, const RaftSnapshotStatus *st
 	add_interval(&row, now - status->started, !status->is_running);
 	add_interval(&row, left, left < 0);
 	add_number(&row, status->failed);
-	add_text(&row, status->error.sqlstate != 0 ? raft_text_of_database(status->error.message, database) : NULL);
+	add_text(&row, status->error.sqlstate != 0 ? raft_text_of_database(error, database) : NULL);
 	add(&row, TimestampTzGetDatum(status->failed_at), status->error.sqlstate == 0);
 	put_row(fcinfo, &row);
 }

@@ -40,7 +40,7 @@ raft_sql_state(PG_FUNCTION_ARGS)
 	else
 		add_nulls(&row, 7);
 	add_text(&row, node->state);
-	add_text(&row, node->reason);
+	add_text(&row, raft_shown_reason(node->reason, node->causes));
 	add_text(&row, node->is_running ? raft_describe_change(node->group) : NULL);
 	RETURN_ROW(row);
 }

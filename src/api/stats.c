@@ -25,6 +25,7 @@
 #include "server/net/refusals.h"
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
+#include "util/secrets.h"
 #include "utils/array.h"
 
 RAFT_SQL_FUNCTION(raft_sql_stat);
@@ -237,7 +238,7 @@ add_counters(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 	add_number(row, applier->failures);
 	add_number(row, applier->retries);
 	add_number(row, status->repairs);
-	add_text(row, applier->last_error);
+	add_text(row, raft_shown_error(applier->last_error_code, applier->last_error));
 	add_time(row, applier->last_error_time);
 	add(row, Int64GetDatum((int64) applier->error_index), applier->error_index == 0);
 	add_lock_wait(row, group);
@@ -424,13 +425,15 @@ raft_sql_history(PG_FUNCTION_ARGS)
 	InitMaterializedSRF(fcinfo, 0);
 	foreach_ptr(const RaftHistoryItem, item, group != NULL ? raft_history_read(group) : NIL)
 	{
+		bool		may_quote_error = item->kind == RAFT_HISTORY_SNAPSHOT ||
+			item->kind == RAFT_HISTORY_SNAPSHOT_FAILED;
 		Row			row = {0};
 
 		add_time(&row, item->time);
 		add_number(&row, item->term);
 		add_text(&row, raft_history_kind_name(item->kind));
 		add_text(&row, item->node);
-		add_text(&row, item->reason);
+		add_text(&row, may_quote_error && !raft_shows_secrets() ? NULL : item->reason);
 		put_row(fcinfo, &row);
 	}
 	return (Datum) 0;

@@ -95,7 +95,7 @@ raft_sql_ask_checksums(PG_FUNCTION_ARGS)
 Datum
 raft_sql_expect_checksums(PG_FUNCTION_ARGS)
 {
-	raft_check_may_ask();
+	raft_check_member_asks();
 	raft_expect_checksums(PG_GETARG_UUID_P(0)->data, text_arg(fcinfo, 1), (uint64) PG_GETARG_INT64(2));
 	PG_RETURN_VOID();
 }
@@ -132,7 +132,7 @@ Datum
 raft_sql_facts(PG_FUNCTION_ARGS)
 {
 	raft_require_preload();
-	raft_check_may_ask();
+	raft_check_member_asks();
 	return return_rows(fcinfo, raft_own_facts(PG_GETARG_BOOL(0)));
 }
 
@@ -200,7 +200,7 @@ raft_sql_has_library(PG_FUNCTION_ARGS)
 	 * superuser, as it is within the security-definer function raft_check().
 	 */
 	if (!superuser())
-		raft_check_may_ask();
+		raft_check_member_asks();
 	PG_RETURN_BOOL(PG_GETARG_BOOL(1) ? raft_preloads_library(name) : raft_has_library(name));
 }
 
@@ -212,13 +212,13 @@ raft_sql_library_version(PG_FUNCTION_ARGS)
 }
 
 /*
- * raft.may_ask() returns true if the caller may ask for this node's state, and otherwise raises an
+ * raft.may_ask() returns true if the caller may ask what members ask, and otherwise raises an
  * ERROR.  Security-definer functions that are written in SQL use it to check their callers.
  */
 Datum
 raft_sql_may_ask(PG_FUNCTION_ARGS)
 {
-	raft_check_may_ask();
+	raft_check_member_asks();
 	PG_RETURN_BOOL(true);
 }
 

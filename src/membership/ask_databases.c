@@ -25,10 +25,12 @@
 #include "server/instance/database_label.h"
 #include "server/instance/launcher.h"
 #include "server/instance/node_label.h"
+#include "server/net/callers.h"
 #include "storage/ipc.h"
 #include "storage/shm_mq.h"
 #include "util/catalog_rows.h"
 #include "util/catch_errors.h"
+#include "util/secrets.h"
 #include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
@@ -42,6 +44,7 @@ typedef struct Request
 {
 	RaftDatabaseTask task;		/* its address is the same in both processes, since the postmaster
 								 * has loaded our library */
+	bool		hides_secrets;	/* the caller's client is no superuser */
 	PGAlignedBlock queue;		/* a shm_mq for the worker's messages */
 	char		argument[FLEXIBLE_ARRAY_MEMBER];
 } Request;
@@ -83,7 +86,7 @@ raft_may_see_database(Oid database, Oid privileged)
 	if (InSecurityRestrictedOperation())
 		return false;			/* see raft_check_may_ask() */
 	return superuser_arg(role) ||
-		((has_rolreplication(role) || has_privs_of_role(role, privileged)) &&
+		((has_privs_of_role(role, privileged) || raft_is_member_role(role)) &&
 		 SearchSysCacheExists1(DATABASEOID, ObjectIdGetDatum(database)) &&
 		 raft_database_aclcheck(database, role, ACL_CONNECT) == ACLCHECK_OK);
 }
@@ -161,6 +164,8 @@ raft_call_main(Datum arg)
 	if ((segment = dsm_attach(handle)) == NULL)
 		return;					/* the caller has given up */
 	request = dsm_segment_address(segment);
+	if (request->hides_secrets)
+		raft_hide_secrets();
 	shm_mq_set_sender((shm_mq *) &request->queue, MyProc);
 	pq_redirect_to_shm_mq(segment, shm_mq_attach((shm_mq *) &request->queue, segment, NULL));
 	raft_worker_run(DatumGetObjectId(arg), 0, run_task, request);
@@ -199,6 +204,7 @@ launch_worker(Oid database, int encoding, RaftDatabaseTask task, const void *arg
 	shm_mq	   *queue = shm_mq_create(&request->queue, sizeof(request->queue));
 
 	request->task = task;
+	request->hides_secrets = IsTransactionState() && !raft_shows_secrets();
 	memcpy(request->argument, argument, size);
 	shm_mq_set_receiver(queue, MyProc);
 	*worker = (RaftCallWorker) {answer, encoding,.segment = segment};

@@ -61,8 +61,8 @@ extern List *raft_other_node_databases(void);
 
 /*
  * Returns true if a status function may show the session's role the names, keys and errors of a database.
- * For another database than the current one, the role needs CONNECT there, and must have REPLICATION or
- * the privileges of the predefined role "privileged".
+ * For another database than the current one, the role needs CONNECT there, and must be the members'
+ * role or have the privileges of the predefined role "privileged".
  */
 extern bool raft_may_see_database(Oid database, Oid privileged);
 

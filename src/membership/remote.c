@@ -17,6 +17,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/log/log.h"
+#include "server/net/callers.h"
 #include "server/net/proof.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/read.h"
@@ -201,12 +202,12 @@ raft_query_leader(const char *query, const char *secret, RaftTime deadline, cons
 /*
  * Returns the name of the member for whose log id raft_membership_proof() gives "proof", or raises
  * an ERROR.  Like a peer that connects to send Raft messages, the caller must also be a superuser
- * or have REPLICATION.
+ * or the members' role.
  */
 char *
 raft_require_membership(RaftGroup *group, const char *purpose, const char *proof)
 {
-	bool		may_stream = superuser() || has_rolreplication(GetUserId());
+	bool		may_stream = raft_is_member_role(GetUserId());
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 

@@ -71,7 +71,7 @@ extern bool raft_query_leader(const char *query, const char *secret, RaftTime de
 
 /*
  * Returns the name of the member for which raft_membership_proof() gives this proof.  Raises ERROR
- * 42501 if there is none, or if the current user is neither a superuser nor has REPLICATION.
+ * 42501 if there is none, or if the current user is neither a superuser nor the members' role.
  */
 extern char *raft_require_membership(RaftGroup *group, const char *purpose, const char *proof);
 

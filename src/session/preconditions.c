@@ -14,6 +14,8 @@
 #include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
+#include "server/instance/node_label.h"
+#include "server/net/callers.h"
 #include "session/termination.h"
 #include "session/preconditions.h"
 #include "session/read_only.h"
@@ -99,11 +101,22 @@ raft_check_may_ask(void)
 {
 	Oid			role = GetOuterUserId();
 
+	/* A database without a node cannot know the members' role, and has only that to report. */
+	if (!InSecurityRestrictedOperation() && has_rolreplication(role) &&
+		!raft_database_is_member(MyDatabaseId))
+		return;
 	if (InSecurityRestrictedOperation() ||
-		(!superuser_arg(role) && !has_rolreplication(role) &&
-		 !has_privs_of_role(role, ROLE_PG_MONITOR)))
+		(!has_privs_of_role(role, ROLE_PG_MONITOR) && !raft_role_has_proved(role) &&
+		 !raft_may_be_member_role(role, MyDatabaseId)))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied to ask for the state of a Raft node"),
-				 errdetail("Only superusers, roles with REPLICATION and members of pg_monitor may do so.")));
+				 errdetail("Only superusers, the members' role and members of pg_monitor may.")));
+}
+
+void
+raft_check_member_asks(void)
+{
+	raft_check_may_ask();
+	raft_require_member_role(GetOuterUserId());
 }

@@ -44,10 +44,14 @@ extern void raft_check_may_propose(const char *function);
 
 /*
  * Raises ERROR 42501 unless the session's role may ask for the state of this node, as the members
- * ask each other.  That is allowed for superusers, for roles with REPLICATION, which may receive
- * the whole log, and for members of pg_monitor, who can read the status views anyway.  It is never
- * allowed within a security-restricted operation.
+ * ask each other.  That is allowed for superusers, for the members' role, and for members of
+ * pg_monitor, who can read the status views anyway.  A member may also ask as another role with
+ * REPLICATION, as raft_alter_node() does to try a new connection string.  It is never allowed
+ * within a security-restricted operation.
  */
 extern void raft_check_may_ask(void);
+
+/* Is like raft_check_may_ask(), but for answers that only superusers and members may have. */
+extern void raft_check_member_asks(void);
 
 #endif							/* RAFT_SESSION_PRECONDITIONS_H */

@@ -437,6 +437,7 @@ judge_node(const RaftCluster *cluster, RaftClusterDatabase *database, int server
 
 	node->causes = causes != NULL ? (int) strtol(causes, NULL, 10) :
 		raft_causes_of_1_0(node->column[REPORT_REASON]);
+	node->column[REPORT_REASON] = raft_shown_reason(node->column[REPORT_REASON], node->causes);
 	if (!raft_may_see_database(database->oid, ROLE_PG_MONITOR))
 		node->column[REPORT_REASON] = NULL;
 	if (node->column[REPORT_STATE] == NULL)

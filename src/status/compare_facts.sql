@@ -3,6 +3,8 @@
 -- whole server, and "leads" says whether the member leads that database, or else the current one.
 
 WITH
+-- Has a row, with the text to show in place of an error, unless the caller is a superuser.
+hidden AS (SELECT value FROM facts WHERE kind = 'hidden'),
 -- Applications are used to what the leader has.
 usual AS (
     SELECT DISTINCT ON (database, kind, name) * FROM facts
@@ -36,9 +38,11 @@ findings(database, node, problem, object, detail) AS (
         WHERE f.value <> u.value AND NOT u.is_witness
     UNION ALL
     SELECT '', p.node, 'setting', s.name,
-           format('Its configuration files have %s, but those of node "%s" have %s.',
-                  coalesce('"' || s.own || '"', 'no value'), p.model,
-                  coalesce('"' || s.other || '"', 'no value'))
+           CASE WHEN EXISTS (TABLE hidden)
+           THEN format('Its configuration files differ from those of node "%s".', p.model)
+           ELSE format('Its configuration files have %s, but those of node "%s" have %s.',
+                       coalesce('"' || s.own || '"', 'no value'), p.model,
+                       coalesce('"' || s.other || '"', 'no value')) END
         FROM pairs p, LATERAL (
             SELECT name, min(value) FILTER (WHERE kind = 'file setting' AND node = p.node),
                    min(value) FILTER (WHERE kind = 'file setting' AND node = p.model)
@@ -48,9 +52,11 @@ findings(database, node, problem, object, detail) AS (
     UNION ALL
     -- The first rule that matches a client decides, so the order counts.
     SELECT '', f.node, f.kind, f.name,
-           format('Its rule %s is %s, but that of node "%s" is %s.', r.place,
-                  coalesce('"' || r.own || '"', 'missing'), m.node,
-                  coalesce('"' || r.other || '"', 'missing'))
+           CASE WHEN EXISTS (TABLE hidden)
+           THEN format('Its rule %s differs from that of node "%s".', r.place, m.node)
+           ELSE format('Its rule %s is %s, but that of node "%s" is %s.', r.place,
+                       coalesce('"' || r.own || '"', 'missing'), m.node,
+                       coalesce('"' || r.other || '"', 'missing')) END
         FROM (SELECT * FROM relevant WHERE kind = 'authentication') f JOIN pairs p USING (node)
             JOIN relevant m ON (m.node, m.kind, m.name) = (p.model, f.kind, f.name),
             LATERAL (SELECT * FROM unnest(f.value::text[], m.value::text[])
@@ -116,7 +122,12 @@ findings(database, node, problem, object, detail) AS (
         WHERE 2 = (SELECT count(DISTINCT node) FROM creation
                        WHERE kind = 'template' AND node IN (p.node, p.model))
     UNION ALL
-    SELECT f.database, f.node, f.kind, f.name, format(k.detail, f.value) FROM relevant f JOIN (VALUES
+    SELECT f.database, f.node, f.kind, f.name, coalesce(
+               (SELECT format('It has %s.', h.value) FROM hidden h
+                    WHERE f.kind = 'bad index'
+                        OR f.kind = 'unbuilt index' AND f.value <> 'It is being built.'),
+               format(k.detail, f.value))
+        FROM relevant f JOIN (VALUES
             ('unreachable', false, '%s'),
             ('not checked', false, '%s'),
             ('missing preload', false, 'Its configuration files would start it without raft_pg.'),

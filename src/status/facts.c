@@ -29,6 +29,7 @@
 #include "server/net/peer.h"
 #include "status/findings.h"
 #include "storage/fd.h"
+#include "util/secrets.h"
 #include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
 
@@ -334,6 +335,8 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	List	   *findings = NIL;
 
 	create_relation(&all);
+	if (!raft_shows_secrets())
+		store_fact(&all, cluster->self, (const char *[]) {NULL, "hidden", NULL, RAFT_HIDDEN_ERROR});
 	foreach_ptr(const RaftClusterDatabase, database, cluster->databases)
 	{
 		for (int i = 0; i < cluster->n_servers; i++)

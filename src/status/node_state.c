@@ -24,6 +24,7 @@
 #include "server/proposal/outcome.h"
 #include "status/status.h"
 #include "util/catch_errors.h"
+#include "util/secrets.h"
 #include "utils/lsyscache.h"
 #include "utils/timestamp.h"
 
@@ -52,16 +53,23 @@ refusals_text(RaftGroup *group)
 	return text.len > 0 ? text.data : NULL;
 }
 
-/* Returns a text that says why the applier does not keep up with the log, or NULL if it does. */
+/*
+ * Returns a text that says why the applier does not keep up with the log, or NULL if it does.  Adds
+ * the RaftCause bits of the text to *causes.
+ */
 static char *
-applier_text(RaftGroup *group, RaftHealth health)
+applier_text(RaftGroup *group, RaftHealth health, int *causes)
 {
 	RaftApplierStatus applier;
 	RaftLockWait wait;
 
 	raft_group_get_applier(group, &applier);
 	if (applier.last_error[0] != '\0')
+	{
+		if (raft_error_may_quote_rows(applier.last_error_code))
+			*causes |= RAFT_CAUSE_QUOTES_ROWS;
 		return psprintf("the applier cannot continue: %s", applier.last_error);
+	}
 	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
 		return raft_lock_wait_text(group, &wait);
 	if (health == RAFT_LAGGING || health == RAFT_STUCK)
@@ -79,16 +87,23 @@ add_trouble(StringInfo text, const char *trouble)
 		appendStringInfo(text, "%s%s", text->len > 0 ? "; " : "", trouble);
 }
 
-/* Returns the error of the node's last Raft snapshot, if it still needs one; else NULL. */
+/*
+ * Returns the error of the node's last Raft snapshot, if it still needs one; else NULL.  Adds the
+ * RaftCause bits of the text to *causes.
+ */
 static char *
-snapshot_text(RaftGroup *group, const RaftGroupStatus *status)
+snapshot_text(RaftGroup *group, const RaftGroupStatus *status, int *causes)
 {
 	RaftSnapshotStatus snapshot;
 
 	raft_snapshot_get_status(group, &snapshot);
-	return (status->health == RAFT_STUCK || status->commit < snapshot.least) &&
-		snapshot.database == group->database && snapshot.error.sqlstate != 0 ?
-		raft_snapshot_error_text(&snapshot.error) : NULL;
+	if ((status->health != RAFT_STUCK && status->commit >= snapshot.least) ||
+		snapshot.database != group->database || snapshot.error.sqlstate == 0)
+		return NULL;
+	*causes |= RAFT_CAUSE_FAILED_SNAPSHOT;
+	if (raft_error_may_quote_rows(snapshot.error.sqlstate))
+		*causes |= RAFT_CAUSE_QUOTES_ROWS;
+	return raft_snapshot_error_text(&snapshot.error);
 }
 
 /*
@@ -101,7 +116,6 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 			 int *causes)
 {
 	char	   *awaited = raft_describe_awaited(group);
-	char	   *failure = snapshot_text(group, status);
 	StringInfoData text;
 
 	if (leadership->stale)
@@ -117,12 +131,10 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (raft_group_is_adopting(group))
 		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
-	add_trouble(&text, applier_text(group, status->health));
+	add_trouble(&text, applier_text(group, status->health, causes));
 	if (raft_applying_worker(group) == RAFT_WORKER_SNAPSHOT)
 		add_trouble(&text, "it is installing a snapshot");
-	add_trouble(&text, failure);
-	if (failure != NULL)
-		*causes |= RAFT_CAUSE_FAILED_SNAPSHOT;
+	add_trouble(&text, snapshot_text(group, status, causes));
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",
@@ -162,9 +174,11 @@ describe_started(RaftNodeState *node)
 	if (error[0] != '\0')
 	{
 		/* The worker of a node that joins exits with the error of its first Raft snapshot. */
-		node->reason = pstrdup(error);
-		if (state == RAFT_GROUP_STARTING && snapshot_text(group, &node->status) != NULL)
-			node->causes = RAFT_CAUSE_FAILED_SNAPSHOT;
+		char	   *failure = state != RAFT_GROUP_STARTING ? NULL :
+			snapshot_text(group, &node->status, &node->causes);
+
+		/* raft_snapshot_await() has not given the worker the text of an error that quotes rows. */
+		node->reason = (node->causes & RAFT_CAUSE_QUOTES_ROWS) != 0 ? failure : pstrdup(error);
 	}
 	else if (state == RAFT_GROUP_STARTING && raft_group_snapshot_wanted(group))
 		node->reason = "waiting for a snapshot from another member";
@@ -210,6 +224,13 @@ raft_node_state(Oid database)
 	else
 		describe_stopped(node, database);
 	return node;
+}
+
+const char *
+raft_shown_reason(const char *reason, int causes)
+{
+	return reason != NULL && (causes & RAFT_CAUSE_QUOTES_ROWS) != 0 && !raft_shows_secrets() ?
+		"it has " RAFT_HIDDEN_ERROR : reason;
 }
 
 /*

@@ -25,7 +25,9 @@ raft_causes_of_1_0(const char *reason)
 	if (strstr(own, "the server is cut off from the Raft group that replicates the roles") != NULL)
 		causes |= RAFT_CAUSE_WITHOUT_ROLES;
 	if (strstr(own, "the last snapshot failed: ") != NULL)
-		causes |= RAFT_CAUSE_FAILED_SNAPSHOT;
+		causes |= RAFT_CAUSE_FAILED_SNAPSHOT | RAFT_CAUSE_QUOTES_ROWS;
+	if (strstr(own, "the applier cannot continue: ") != NULL)
+		causes |= RAFT_CAUSE_QUOTES_ROWS;
 	return causes;
 }
 

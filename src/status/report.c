@@ -27,10 +27,12 @@
 #include "server/group/health.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/callers.h"
 #include "server/net/peer.h"
 #include "server/tables/table.h"
 #include "status/cluster.h"
 #include "util/catalog_rows.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
@@ -407,6 +409,16 @@ raft_own_report(bool whole_server)
 	{
 		add_unlabeled_databases(report);
 		add_other_nodes(report, list_delete_first(raft_server_databases()));
+	}
+
+	/* A member gets the whole reasons, and hides them from its own client if need be. */
+	for (int i = 0; i < report->n_rows; i++)
+	{
+		const char **row = raft_answer_row(report, i);
+		int			causes = row[REPORT_PEER] == NULL ? pg_strtoint32(row[REPORT_CAUSES]) : 0;
+
+		if ((causes & RAFT_CAUSE_QUOTES_ROWS) != 0 && !raft_is_member_role(GetOuterUserId()))
+			row[REPORT_REASON] = raft_shown_reason(row[REPORT_REASON], causes);
 	}
 
 	/* Only the first row has the columns that concern the whole server. */

@@ -26,7 +26,8 @@ typedef enum RaftCause
 	RAFT_CAUSE_AWAITS_WORKER = 0x01,	/* it is starting, and has not met any obstacle */
 	RAFT_CAUSE_WITHOUT_ROLES = 0x02,	/* its server is cut off from the group of the roles */
 	RAFT_CAUSE_FAILED_SNAPSHOT = 0x04,	/* it needs a Raft snapshot, and the last one has failed */
-	RAFT_CAUSE_NOT_PRELOADED = 0x08 /* its server runs without our library */
+	RAFT_CAUSE_NOT_PRELOADED = 0x08,	/* its server runs without our library */
+	RAFT_CAUSE_QUOTES_ROWS = 0x10	/* it has an error that may quote users' rows */
 } RaftCause;
 
 /* What raft_state() says about one database of this server. */
@@ -51,6 +52,9 @@ typedef struct RaftNodeState
  * another database than the current one, the reason names locked objects only by their OIDs.
  */
 extern RaftNodeState *raft_node_state(Oid database);
+
+/* Returns a reason with these RaftCause bits, or what our client may see in its place. */
+extern const char *raft_shown_reason(const char *reason, int causes);
 
 /*
  * Returns the column "state" of raft_state() and pg_stat_raft.  For a running group that is the node's

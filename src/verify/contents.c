@@ -26,6 +26,7 @@
 #include "util/catch_errors.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
+#include "util/secrets.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -65,19 +66,6 @@
 #define OWN_TABLE(name) \
 	"SELECT '" name "', string_agg(t::text, '' ORDER BY t::text COLLATE \"C\") FROM " name " t" \
 	" HAVING count(*) > 0"
-
-/*
- * The result columns of raft.own_checksums().  SUM_TABLE and SUM_ROWS are set only for a table,
- * SUM_VERSION and SUM_BUCKET only for catalogs, SUM_REACHED and SUM_COMMITTED only for a
- * sequence, and SUM_INTACT and SUM_PROBLEM only for an index.
- */
-enum
-{
-	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_BUCKET,
-	SUM_REACHED, SUM_COMMITTED, SUM_INTACT, SUM_PROBLEM, SUM_COLUMNS
-};
-
-StaticAssertDecl(SUM_COLUMNS == RAFT_CONTENTS_COLUMNS, "columns of raft.own_checksums()");
 
 /* A result row of raft.own_checksums() under construction. */
 typedef struct Row
@@ -393,6 +381,10 @@ put_indexes(ReturnSetInfo *result, const State *state)
 			set_column(&row, SUM_INTACT, BoolGetDatum(!is_corrupt));
 		if (error != NULL)
 			set_column(&row, SUM_PROBLEM, CStringGetTextDatum(error->message));
+
+		/* amcheck names a damaged row only by its TID, but an index's function can say anything. */
+		if (error != NULL && !is_corrupt && raft_error_may_quote_rows(error->sqlerrcode))
+			set_column(&row, SUM_ROWS, Int64GetDatum(1));
 		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 	}
 }

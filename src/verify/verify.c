@@ -37,10 +37,12 @@
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
 #include "server/log/log.h"
+#include "server/net/proof.h"
 #include "server/proposal/propose.h"
 #include "server/tables/table.h"
 #include "storage/latch.h"
 #include "util/catalog_rows.h"
+#include "util/secrets.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -150,22 +152,43 @@ rank_of(RaftNodeId node, RaftNodeId leader)
 }
 
 /*
- * Adds a member's checksums to the result, each row preceded by the member's rank and name.
- * If the member has failed, adds one row with the error instead.
+ * Takes out of a row of raft.own_checksums() what says something about the values in a table.  We
+ * hash a table's checksum with its name and with a key that is new in each call.  So it can be
+ * compared between the nodes, but not with that of a table that holds a guess.
  */
 static void
-put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
+hide_values(char **row, uint64 key)
+{
+	if (row[SUM_PROBLEM] != NULL && row[SUM_ROWS] != NULL)
+		row[SUM_PROBLEM] = RAFT_HIDDEN_ERROR;
+	if (row[SUM_TABLE] != NULL)
+	{
+		char	   *salted = psprintf("%s %s", row[SUM_TABLE], row[SUM_CHECKSUM]);
+		char	   *digits = pnstrdup(raft_membership_proof(salted, key), 15);
+
+		row[SUM_CHECKSUM] = psprintf(UINT64_FORMAT, (uint64) strtou64(digits, NULL, 16));
+	}
+}
+
+/*
+ * Adds a member's checksums to the result, each row preceded by the member's rank and name.
+ * If the member has failed, adds one row with the error instead.  "key" is for hide_values().
+ */
+static void
+put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer, uint64 key)
 {
 	AttInMetadata *in = TupleDescGetAttInMetadata(result->setDesc);
-	char	   *row[3 + RAFT_CONTENTS_COLUMNS] = {
+	char	   *row[3 + SUM_COLUMNS] = {
 	psprintf("%d", rank), (char *) answer->name, answer->error};
 
 	if (answer->error != NULL)
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, row));
 	for (int i = 0; answer->error == NULL && i < answer->n_rows; i++)
 	{
-		for (int column = 0; column < RAFT_CONTENTS_COLUMNS; column++)
+		for (int column = 0; column < SUM_COLUMNS; column++)
 			row[column + 3] = (char *) raft_answer_value(answer, i, column);
+		if (!raft_shows_secrets())
+			hide_values(&row[3], key);
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, row));
 	}
 }
@@ -182,6 +205,7 @@ collect_checksums(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, ui
 	char	   *arguments = psprintf("%ld, %lld", timeout_ms, (long long) buckets);
 	RaftTime	deadline = buckets == RAFT_CHECK_INDEXES ? 0 : raft_deadline_in(timeout_ms);
 	RaftAnswer	own = {.name = group->node_name};
+	uint64		key = raft_log_random();
 
 	for (int i = 0; i < others->n; i++)
 	{
@@ -197,12 +221,12 @@ collect_checksums(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, ui
 	own.query = psprintf("SELECT * FROM " RAFT_SCHEMA ".own_checksums(%llu, %s)",
 						 (unsigned long long) propose_pause(group, number), arguments);
 	raft_ask_self(&own);
-	put_answer(result, rank_of(group->node_id, leader), &own);
+	put_answer(result, rank_of(group->node_id, leader), &own, key);
 
 	raft_ask_members(others->answers, others->n, group->node_name,
 					 deadline == 0 ? INT_MAX : (int) Max(raft_remaining_ms(deadline), 1));
 	for (int i = 0; i < others->n; i++)
-		put_answer(result, rank_of(others->id[i], leader), &others->answers[i]);
+		put_answer(result, rank_of(others->id[i], leader), &others->answers[i], key);
 }
 
 /* Closes the connections to other members that are still open. */

@@ -44,8 +44,17 @@ extern void raft_expect_checksums(const uint8 *group_id, const char *node, uint6
 
 /* --- contents.c --- */
 
-/* The number of result columns of the SQL function raft.own_checksums(). */
-#define RAFT_CONTENTS_COLUMNS	11
+/*
+ * The result columns of raft.own_checksums().  SUM_TABLE and SUM_ROWS are set only for a table,
+ * SUM_VERSION and SUM_BUCKET only for catalogs, SUM_REACHED and SUM_COMMITTED only for a
+ * sequence, and SUM_INTACT and SUM_PROBLEM only for an index.  With a problem that may quote rows,
+ * SUM_ROWS is set too, to 1.
+ */
+enum
+{
+	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_BUCKET,
+	SUM_REACHED, SUM_COMMITTED, SUM_INTACT, SUM_PROBLEM, SUM_COLUMNS
+};
 
 /* As the argument "buckets", this asks for checks of the node's indexes instead of checksums. */
 #define RAFT_CHECK_INDEXES		(-1)

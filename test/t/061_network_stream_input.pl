@@ -13,7 +13,9 @@ use RaftFrame;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+# The servers accept "courier" as the members' role.
+my $cluster = RaftCluster->new(
+	settings => { 'raft_pg.election_timeout' => '2s', 'raft_pg.member_options' => 'user=courier' });
 my $leader  = $cluster->start;
 my ($victim, $away) = $cluster->others($leader);
 
@@ -170,7 +172,7 @@ $result = $cluster->client($victim, user => 'guest')->query('CALL raft.stream(' 
 is($result->{error}{C}, '42501', "a role without REPLICATION may not open a stream");
 my $courier = $cluster->client($victim, user => 'courier', timeout => 30);
 ok( RaftFrame::open_stream($courier, call(), introduction())->{hello},
-	'a role with REPLICATION may open a stream without any grant');
+	"the members' role may open a stream without any grant");
 $courier->close;
 $courier =
   $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');

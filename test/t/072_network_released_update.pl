@@ -129,6 +129,8 @@ start_with('c', 'new');
 $snapshots = everywhere($snapshot, 'app');
 
 my $is_guarded = q{SELECT prosupport::oid <> 0 FROM pg_proc WHERE proname = 'lo_put'};
+my $shows_secret =
+  q{SELECT count(*) > 0 FROM pg_stats WHERE (tablename, attname) = ('peers', 'log_id')};
 
 is(everywhere($is_guarded, 'app'), 'f',
 	'until the update, lo_put() is as the old library knows it');
@@ -136,6 +138,8 @@ is(everywhere($is_guarded, 'app'), 'f',
 my $n_settings = 'SELECT count(*) FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = 0';
 
 is(everywhere($n_settings, 'app'), 0, 'until the update, no server stores the fallback settings');
+$cluster->client($_)->run('ANALYZE raft.peers') foreach @servers;
+is(everywhere($shows_secret, 'app'), 't', "until the update, pg_stats has the members' secret");
 is($cluster->outcome('a', $update, dbname => $_), 'ok', "the leader updates the database $_")
   foreach @databases;
 is( everywhere($sql_version, @databases),
@@ -145,6 +149,7 @@ is( everywhere($sql_version, @databases),
 is(everywhere($is_guarded, 'app'),
 	't', 'after the update, each server checks the room for lo_put()');
 is(everywhere($n_settings, 'app'), 1, 'after the update, each server has the fallback settings');
+is(everywhere($shows_secret, 'app'), 'f', "the update takes the members' secret out of pg_stats");
 $cluster->lead('b');
 ok(commits(), 'the updated group commits under another leader');
 

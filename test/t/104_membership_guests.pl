@@ -15,7 +15,7 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(settings => { 'raft_pg.member_options' => 'user=courier' });
 my $leader  = $cluster->start;
 $cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 ok($cluster->wait_same_state, 'three nodes hold the same');

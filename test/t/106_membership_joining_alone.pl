@@ -9,9 +9,12 @@ use RaftFrame;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['d']);
-my $leader  = $cluster->start;
-my $group   = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b)],
+	spares   => ['d'],
+	settings => { 'raft_pg.member_options' => 'user=courier' });
+my $leader = $cluster->start;
+my $group  = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION');
 

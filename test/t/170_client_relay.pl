@@ -114,7 +114,11 @@ is($cluster->runs_on(relayed(user => undef)),    $follower, 'superusers are not 
 is($cluster->runs_on(relayed(user => 'cdc', replication => 'database')),
 	$follower, 'replication connections of a role that is no replication role are not relayed');
 is($cluster->runs_on(relayed(user => 'cdc', application_name => 'raft_pg: x -> y')),
+	$leader, 'a role with REPLICATION is relayed even if it claims to be a member');
+$cluster->define('GRANT apps TO raft');
+is($cluster->runs_on(relayed(user => 'raft', application_name => 'raft_pg: x -> y')),
 	$follower, 'the connections of members are not relayed');
+$cluster->define('REVOKE apps FROM raft');
 is($cluster->runs_on(relayed(options => $_)),
 	$follower, "clients with the option $_ are not relayed")
   foreach '-c raft_pg.local_session=on', '-c work_mem=1MB --RAFT_PG.local-session=1';

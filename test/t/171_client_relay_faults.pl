@@ -16,12 +16,14 @@ use RaftInjection;
 use RaftShorthand qw(configure);
 use Test::More;
 
-# The members connect as the superuser, so that there is most to gain.
+# The members connect as the superuser, so that there is most to gain.  The servers also
+# accept "courier" as the members' role.
 my $cluster = RaftCluster->new(
 	no_observers => 1,
 	proxy        => 1,
 	settings     => {
 		'raft_pg.election_timeout' => '1s',
+		'raft_pg.member_options'   => 'user=courier',
 		'raft_pg.relay_timeout'    => '80s' });
 my $leader = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
@@ -30,6 +32,7 @@ my $admin = getpwuid($<);
 $cluster->define(
 	q{CREATE ROLE apps; CREATE ROLE app LOGIN IN ROLE apps; CREATE ROLE boss LOGIN IN ROLE apps;
 	CREATE ROLE safe LOGIN PASSWORD 'old' IN ROLE apps; CREATE ROLE cdc LOGIN REPLICATION;
+	CREATE ROLE courier LOGIN REPLICATION;
 	CREATE TABLE item (id int); GRANT ALL ON item TO apps});
 
 sub app   { return $cluster->client(shift, user => 'app', ordinary => 1, @_); }
@@ -169,34 +172,37 @@ sub forge
 		pack('(Z*)*', $memberships, $role, '', 'trust', '', '10.1.2.3', '99', '', ''));
 	return $forger->finish;
 }
-is( who(forge($leader, 'cdc', $log_id, 'boss')),
+is( who(forge($leader, 'courier', $log_id, 'boss')),
 	'boss boss off boss',
 	'a member can ask for a role');
 is(who(forge($leader, 'app', $log_id, 'boss')),
 	'42501', "a request to relay is refused without a member's role");
+is(who(forge($leader, 'cdc', $log_id, 'boss')),
+	'42501', 'a request to relay is refused to another role with REPLICATION');
 is(who(forge($follower, 'app', $log_id, 'boss')),
 	'42501', 'a request to relay is refused through a follower');
-is(who(forge($leader, 'cdc', 0, 'boss')),
+is(who(forge($leader, 'courier', 0, 'boss')),
 	'42501', 'a request to relay is refused without the proof of membership');
-is(who(forge($leader, 'cdc', $log_id - 1, 'boss')),
+is(who(forge($leader, 'courier', $log_id - 1, 'boss')),
 	'55R07', 'a request to relay is refused with the proof of another group');
-is(who(forge($leader, 'cdc', $log_id, $admin)),
+is(who(forge($leader, 'courier', $log_id, $admin)),
 	'28000', 'a request to relay is refused for a role that is not relayed');
-is(who(forge($leader, 'cdc', $log_id, 'boss', dbname => $_)),
+is(who(forge($leader, 'courier', $log_id, 'boss', dbname => $_)),
 	'42501', "a request to relay is refused in database $_")
   foreach 'template1', 'missing';
-is(who(forge($leader, 'cdc', $log_id, 'boss', replication => 'database')),
+is(who(forge($leader, 'courier', $log_id, 'boss', replication => 'database')),
 	'28000', "a member cannot ask for a WAL sender of a role that has no failover slots");
-is(who(forge($leader, 'cdc', $log_id, 'boss', replication => 'true')),
+is(who(forge($leader, 'courier', $log_id, 'boss', replication => 'true')),
 	'42501', 'a member cannot ask for a physical WAL sender');
-is(code(app($leader, user => 'cdc', application_name => $relay, proof($log_id)), 'SELECT'),
+is(code(app($leader, user => 'courier', application_name => $relay, proof($log_id)), 'SELECT'),
 	'08P01', 'a relay cannot run queries as the member');
 my $follower_log = $cluster->value($leader,
 	"SELECT log_id FROM raft.peers JOIN raft.members USING (node_id) WHERE node = '$follower'");
-is(who(forge($follower, 'cdc', $follower_log, 'boss')),
+is(who(forge($follower, 'courier', $follower_log, 'boss')),
 	'57P03', 'a session is never relayed twice');
-$cluster->define('ALTER ROLE cdc NOLOGIN');
-is(who(forge($leader, 'cdc', $log_id, 'boss')), '42501', 'a role that cannot log in cannot relay');
+$cluster->define('ALTER ROLE courier NOLOGIN');
+is(who(forge($leader, 'courier', $log_id, 'boss')),
+	'42501', 'a role that cannot log in cannot relay');
 
 # --- a follower that has not applied the change of a role ---
 

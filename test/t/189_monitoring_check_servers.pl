@@ -49,7 +49,13 @@ sub reports
 	return is_deeply(\@found, [ ($findings) x @asked ], $property);
 }
 
-sub detail { return ask($third, "SELECT detail FROM raft_check() WHERE object = '$_[0]'"); }
+# Returns the detail of the finding about an object, by default as a superuser sees it.
+sub detail
+{
+	my ($object, @options) = @_;
+	return $cluster->value($third, "SELECT detail FROM raft_check() WHERE object = '$object'",
+		@options);
+}
 
 # Gives a file of a server its first contents and these lines, and reloads it.
 my %original;
@@ -97,6 +103,10 @@ like(
 	detail('pg_hba.conf'),
 	qr/^Its rule \d+ is missing, but that of node "$leader" is "host all ann 10.0.0.0 255.0.0.0 scram-sha-256"/,
 	"raft_check() shows the rule that a member's pg_hba.conf does not have");
+like(
+	detail('pg_hba.conf', user => 'monitor'),
+	qr/^Its rule \d+ differs from that of node "$leader"\.$/,
+	'raft_check() shows pg_monitor only the number of that rule');
 edit($odd, 'pg_hba.conf', '# ann', 'host  all  ann  10.0.0.0 255.0.0.0  scram-sha-256',
 	'', $rules[1]);
 reports('', 'raft_check() ignores comments and layout in pg_hba.conf');
@@ -126,9 +136,11 @@ $cluster->node($odd)->reload;
 my $secrets =
   q{SELECT count(*) FILTER (WHERE value ~ 'sesame|open"') FROM raft.facts() HAVING count(*) > 0};
 is(RaftManual::as_member($cluster, $odd, $secrets), 0, 'role raft learns no secret');
-is(ask($odd, $secrets), 0, 'a monitoring role learns no secret from raft_check()');
-is(ask($odd, $secrets, options => '-c standard_conforming_strings=off'),
-	0, 'nor does it with another syntax of strings') if $cluster->node($odd)->pg_version->major < 19;
+is($cluster->value($odd, $secrets, options => '-c standard_conforming_strings=off'),
+	0, 'the facts have no secret with another syntax of strings either')
+  if $cluster->node($odd)->pg_version->major < 19;
+like($cluster->error($odd, $secrets, user => 'monitor'),
+	qr/^42501/, 'a monitoring role cannot ask for the facts');
 edit($_, 'pg_hba.conf') foreach $cluster->names;
 
 edit($odd, 'pg_ident.conf', 'staff ann app');
@@ -184,6 +196,9 @@ reports(
 is( detail('app.tenant'),
 	qq{Its configuration files have "blue", but those of node "$leader" have no value.},
 	'raft_check() shows the values of a setting that differs');
+is( detail('app.tenant', user => 'monitor'),
+	qq{Its configuration files differ from those of node "$leader".},
+	'raft_check() does not show pg_monitor what configuration files have');
 is( $cluster->client($odd, user => 'monitor', options => '-c work_mem=4MB')
 	  ->value(q{SELECT count(*) FROM raft_check() WHERE object = 'work_mem'}),
 	1,

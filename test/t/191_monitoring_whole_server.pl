@@ -120,10 +120,10 @@ like(error($leader, $_, user => 'app'),
   foreach $call, q{INSERT INTO raft.settings VALUES ('fsync', 'off', 'x')},
   q{UPDATE raft.settings SET id = 'x'},
   'DELETE FROM raft.settings', 'TRUNCATE raft.settings', 'LOCK raft.settings';
-is($cluster->value($leader, 'SELECT count(*) FROM raft.settings', user => 'app'),
-	0, 'pg_read_all_data does not see the values');
-is($cluster->value($leader, 'SELECT count(*) FROM raft.witness_settings()', user => 'monitor'),
-	0, 'pg_monitor cannot ask for the values as a witness does');
+like(error($leader, 'TABLE raft.settings', user => 'app'),
+	qr/^42501/, 'pg_read_all_data does not see the values');
+like(error($leader, 'SELECT raft.witness_settings()', user => 'monitor'),
+	qr/^42501/, 'pg_monitor cannot ask for the values as a witness does');
 run($leader, "BEGIN; $call; ROLLBACK");
 $cluster->catch_up;
 is(run($odd, 'TABLE raft.settings'), $stored, 'refused and rolled-back calls store nothing');

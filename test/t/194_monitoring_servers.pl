@@ -77,11 +77,10 @@ is( $cluster->client($other, dbname => 'postgres', user => 'monitor')->value(
 			FROM raft_cluster WHERE node = '$follower'}),
 	'lagging app not checked',
 	'a role that cannot connect to that database sees its state, but none of its names');
-is( $cluster->client($follower, dbname => 'postgres', user => 'monitor')->value(
-		q{SELECT count(reason) + (SELECT count(*) FROM raft.facts(true) WHERE database = 'app')
-			FROM raft.report(true)}),
+is( $cluster->client($follower, dbname => 'postgres', user => 'monitor')
+	  ->value('SELECT count(reason) FROM raft.report(true)'),
 	0,
-	'nor does that role get these names from the functions that members call');
+	'nor does that role get these names from the report that members ask for');
 $reader->close;
 $cluster->catch_up;
 

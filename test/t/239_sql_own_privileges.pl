@@ -16,7 +16,7 @@ $cluster->node($_)
 $cluster->node('a')->safe_psql(
 	'postgres', q{
 	CREATE ROLE report LOGIN;
-	CREATE ROLE analyst LOGIN IN ROLE pg_read_all_data;
+	CREATE ROLE analyst LOGIN BYPASSRLS IN ROLE pg_read_all_data;
 	CREATE TABLE ledger AS SELECT 1 AS id;
 	GRANT INSERT, TRUNCATE ON ledger TO report;
 	ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO report;
@@ -82,17 +82,19 @@ is( $cluster->value(
 	0,
 	'no function that PUBLIC may execute takes an argument of type internal');
 
-# --- users' data ---
+# --- secrets ---
 
-# Whether each table and view can hold data of users' tables: their rows, or messages that quote some.
+# Whether each table and view can hold secrets: users' rows, messages that quote some, the ids of
+# logs, or lines of configuration files.
 # A view calls a function, for which pg_read_all_data is not enough.
 my %has_data = (
 	(map { $_ => 1 } qw(log in_doubt failures requests indexes maintenance)),
+	(map { $_ => 1 } qw(node peers configuration installed settings cross_group_changes)),
 	(map { $_ => 1 } qw(pg_stat_raft pg_stat_raft_cluster pg_stat_raft_history raft_cluster)),
 	(map { $_ => 1 } qw(pg_stat_raft_processes pg_stat_progress_raft_snapshot)),
 	map { $_ => 0 }
-	  qw(applied configuration confirmations cross_group_changes databases deferred_unlinks defined
-	  failover_slots installed leaders members node origins peers roles settings skips tables
+	  qw(applied confirmations databases deferred_unlinks defined
+	  failover_slots leaders members origins roles skips tables
 	  pg_stat_raft_replication pg_stat_raft_sessions raft_history));
 my $relations = $cluster->client($leader)->query(
 	q{SELECT relname, c.oid::regclass, nullif(reltoastrelid, 0)::regclass, relkind FROM pg_class c
@@ -101,7 +103,7 @@ my $relations = $cluster->client($leader)->query(
 
 is( join(' ', map { $_->[0] } @$relations),
 	join(' ', sort keys %has_data),
-	q{it is known of each table and view whether it can hold users' data});
+	q{it is known of each table and view whether it can hold secrets});
 foreach (@$relations)
 {
 	my ($name, $relation, $toast, $kind) = @$_;
@@ -110,7 +112,7 @@ foreach (@$relations)
 	is(outcome('report', "TABLE $relation"), '42501', "an ordinary role cannot read $name");
 	is( join(' ', map { outcome('analyst', "TABLE $_") } @places),
 		join(' ', ($has_data{$name} || $kind eq 'v' ? '42501' : 'ok') x @places),
-		"pg_read_all_data is enough for $name only if it has no data of users");
+		"pg_read_all_data is enough for $name only if it has no secrets");
 }
 is( $cluster->value(
 		$leader, q{SELECT string_agg(attrelid::regclass || '.' || attname, ' ') FROM pg_attribute
@@ -122,8 +124,7 @@ is( $cluster->value(
 is(outcome('analyst', $_), '42501', "pg_read_all_data does not allow $_")
   foreach 'TABLE raft.log', 'COPY raft.log TO STDOUT',
   'CREATE TEMP VIEW entries AS TABLE raft.log; TABLE entries';
-is(outcome('member', 'TABLE raft.log'),
-	'ok', 'a member of pg_read_all_data with BYPASSRLS can read raft.log');
+is(outcome('member', 'TABLE raft.log'), 'ok', "the members' role can read raft.log");
 $cluster->on_leader('GRANT SELECT ON raft.log TO analyst');
 is(outcome('analyst', 'TABLE raft.log'), 'ok', 'a role with a grant on raft.log can read it');
 $cluster->on_leader('REVOKE SELECT ON raft.log FROM analyst');

@@ -304,6 +304,15 @@ like(
 	qr/^55000 cannot write table "t" until index "t_f" is built/,
 	'a leader refuses writes to a table whose index it cannot build');
 
+run('CREATE ROLE clerk LOGIN', 'GRANT INSERT ON t TO clerk');
+like($cluster->client($leader)->query('INSERT INTO t VALUES (102, 101)')->{error}{D},
+	qr/not here/, "the table's owner is told why the build has failed");
+like(
+	$cluster->client($leader, user => 'clerk')->query('INSERT INTO t VALUES (102, 101)')
+	  ->{error}{D},
+	qr/has failed: an error that only superusers can see/,
+	'a role that may only write the table is not');
+
 foreach my $statement (
 	'CREATE TABLE t_other (id int REFERENCES t)',
 	'ALTER TABLE other ADD t int REFERENCES t',

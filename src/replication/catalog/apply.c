@@ -34,6 +34,7 @@
 #include "replication/roles/fallback_settings.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
+#include "server/tables/grants.h"
 #include "server/tables/skips.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
@@ -425,6 +426,8 @@ store_rows(RaftCatalogApply *state)
 		raft_tables_check();
 		raft_builtins_replace(raft_xid_functions_are_replaced());	/* an update may add some */
 		raft_fallback_settings_after_update();
+		if (namestrcmp(&RAFT_FORM(pg_extension, row->tuple)->extname, RAFT_EXTENSION) == 0)
+			raft_remove_secret_statistics();
 	}
 	raft_injection_point("catalog_rows_stored");
 }

@@ -30,6 +30,7 @@
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "server/net/ask.h"
+#include "server/tables/grants.h"
 #include "server/tables/node.h"
 #include "server/tables/protection.h"
 #include "server/tables/table.h"
@@ -220,7 +221,10 @@ raft_update_utility(const RaftUtility *call)
 	if (is_update)
 		raft_tables_check();
 	if (relations != NIL)
+	{
 		raft_builtins_replace(raft_xid_functions_are_replaced());	/* the script may add some */
+		raft_remove_secret_statistics();
+	}
 
 	/* Keep only those of our locks that the script has also taken. */
 	foreach_oid(relation, relations)

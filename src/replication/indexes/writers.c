@@ -50,7 +50,9 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "util/secrets.h"
 #include "util/utility_handler.h"
+#include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
@@ -231,9 +233,12 @@ check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, 
 	RaftIndexRow row;
 	int			builder;
 
+	/* The error can quote any row, which a mere writer may not be allowed to read. */
 	if (raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
 		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-						 psprintf("The last attempt to build it has failed: %s", row.error),
+						 psprintf("The last attempt to build it has failed: %s",
+								  raft_table_ownercheck(unbuilt->table, GetUserId()) ?
+								  row.error : RAFT_HIDDEN_ERROR),
 						 "Remove the cause, drop the index, or transfer the leadership.");
 	if (group == NULL || !raft_group_is_running(group))
 		refuse_statement(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,

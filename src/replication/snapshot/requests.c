@@ -14,6 +14,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/shared.h"
 #include "server/group/history.h"
+#include "util/secrets.h"
 
 /*
  * A process that waits for a Raft snapshot raises an error if the snapshot worker has not taken up
@@ -244,8 +245,10 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 
 	/*
 	 * The node worker must not get the original SQLSTATE: it would mistake the error for one of
-	 * its own log, and give up.
+	 * its own log, and give up.  Nor may it get rows, since any session can come to see its error.
 	 */
+	if (raft_is_worker() && raft_error_may_quote_rows(status.error.sqlstate))
+		status.error = (RaftSnapshotError) {status.error.sqlstate,.message = RAFT_HIDDEN_ERROR};
 	if (status.error.sqlstate != 0 && raft_is_worker())
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),

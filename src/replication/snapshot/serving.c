@@ -30,6 +30,7 @@
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
 #include "server/log/log.h"
+#include "server/net/callers.h"
 #include "server/tables/applied.h"
 #include "server/tables/large_object_rows.h"
 #include "storage/ipc.h"
@@ -154,12 +155,13 @@ raft_snapshot_check_reader(Oid role)
 
 /*
  * Raises an error unless the current user may take a Raft snapshot of this node: the user must be
- * a superuser, or have REPLICATION, BYPASSRLS and the privileges of pg_read_all_data.
+ * a superuser, or the members' role with BYPASSRLS and the privileges of pg_read_all_data.
  */
 static void
 check_role(void)
 {
 	raft_snapshot_check_reader(GetUserId());
+	raft_require_member_role(GetUserId());
 }
 
 /*
@@ -574,15 +576,8 @@ raft_sql_log_base(PG_FUNCTION_ARGS)
 	Datum		values[LOG_COLUMNS];
 	bool		nulls[LOG_COLUMNS] = {false};
 
-	/*
-	 * REPLICATION is privilege enough, because such a role may also receive the log's entries
-	 * themselves (see server/net/stream.c).
-	 */
-	if (!superuser() && !has_rolreplication(GetUserId()))
-		ereport(ERROR,
-				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("permission denied to read the base of the log"),
-				 errdetail("Only superusers and roles with REPLICATION may do so.")));
+	/* The role need not be able to read all data, since it receives the log's entries anyway. */
+	raft_require_member_role(GetUserId());
 	group = raft_group_require();
 	raft_group_check_id(group, PG_GETARG_UUID_P(0)->data);
 	if (!raft_log_read_base(group->log, group->log_file, (RaftIndex) PG_GETARG_INT64(1), &base))

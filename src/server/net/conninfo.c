@@ -378,6 +378,25 @@ raft_conninfo_password(const char *conninfo)
 	return password;
 }
 
+bool
+raft_conninfo_has_user(const char *conninfo, const char *name, bool *is_explicit)
+{
+	PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+	const char *user = options != NULL ? option_value(options, "user") : NULL;
+	PGconn	   *conn = user == NULL ? complete_options(conninfo) : NULL;
+	bool		is_same;
+
+	*is_explicit = user != NULL;
+	if (conn != NULL)
+		user = PQuser(conn);
+
+	/* ProcessStartupPacket() truncates a longer name. */
+	is_same = user != NULL && strncmp(user, name, NAMEDATALEN - 1) == 0;
+	PQconninfoFree(options);
+	PQfinish(conn);
+	return is_same;
+}
+
 void
 raft_conninfo_host_name(const char *conninfo, char *name, Size size)
 {

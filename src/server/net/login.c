@@ -27,6 +27,7 @@
 #include "server/group/shared.h"
 #include "server/instance/database_label.h"
 #include "server/instance/priority.h"
+#include "server/net/callers.h"
 #include "server/net/link.h"
 #include "server/net/peer.h"
 #include "server/net/proof.h"
@@ -70,16 +71,15 @@ raft_login_claims_member(const Port *port)
 
 /*
  * Returns true if a session's application_name says that it comes from another member, and its role
- * is a superuser or has REPLICATION.  Only such roles, which can read the whole server anyway, may
- * escape the connection limits by posing as a member.
+ * can be that of the members.  No other role may escape the connection limits by posing as one.
  */
 bool
 raft_login_is_member(const Port *port)
 {
 	Oid			role = get_role_oid(port->user_name, true);
 
-	return raft_login_claims_member(port) &&
-		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
+	return raft_login_claims_member(port) && OidIsValid(role) &&
+		raft_may_be_member_role(role, raft_find_database(port->database_name));
 }
 
 void
@@ -270,7 +270,8 @@ raft_login_check_database(XactEvent event)
 	if (event != XACT_EVENT_PRE_COMMIT || !IsInitProcessingMode() || !OidIsValid(MyDatabaseId) ||
 		(option = GetConfigOption(RAFT_DATABASE_ID_OPTION, true, false)) == NULL)
 		return;
-	(void) raft_accept_proof(MyDatabaseId);
+	if (raft_accept_proof(MyDatabaseId))
+		raft_note_proof();
 	meant = strtoi64(option, NULL, 10);
 	found = meant != 0 ? raft_database_label(MyDatabaseId).id : 0;
 	if (found != 0 && found != meant)

@@ -52,8 +52,8 @@ struct Port;
 
 /*
  * raft_login_claims_member() returns true if a session's application_name begins with
- * RAFT_APPLICATION_NAME.  raft_login_is_member() also requires its role to be a superuser or to
- * have REPLICATION.
+ * RAFT_APPLICATION_NAME.  raft_login_is_member() also requires its role to pass
+ * raft_may_be_member_role().
  */
 extern bool raft_login_claims_member(const struct Port *port);
 extern bool raft_login_is_member(const struct Port *port);
@@ -294,6 +294,12 @@ extern char *raft_conninfo_host(const char *conninfo);
 
 /* Returns the password that libpq finds for this connection string, palloc'd; NULL if none. */
 extern char *raft_conninfo_password(const char *conninfo);
+
+/*
+ * Returns true if libpq on this server would log in as the role with this name.  Sets *is_explicit
+ * to whether the string itself names a role, rather than a service file or the environment.
+ */
+extern bool raft_conninfo_has_user(const char *conninfo, const char *name, bool *is_explicit);
 
 extern const char *raft_link_name(RaftPeerLink link);
 

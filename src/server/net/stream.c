@@ -39,6 +39,7 @@
 #include "server/group/workers.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/callers.h"
 #include "server/net/outdated.h"
 #include "server/net/peer.h"
 #include "server/net/refusals.h"
@@ -68,6 +69,16 @@ RAFT_SQL_FUNCTION(raft_stream);
 
 /* --- checks before the stream --- */
 
+/* Raises the error for a role as which the members do not connect. */
+static void
+refuse_role(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("must be superuser or the members' role to open a Raft stream"),
+			 errhint(RAFT_MEMBER_ROLE_HINT)));
+}
+
 /*
  * Raises an error unless the user is a superuser or has REPLICATION, and the client has sent the
  * CALL outside a transaction block, at top level, as a simple query of its own.
@@ -78,9 +89,7 @@ check_context(FunctionCallInfo fcinfo)
 	CallContext *context = (CallContext *) fcinfo->context;
 
 	if (!superuser() && !has_rolreplication(GetUserId()))
-		ereport(ERROR,
-				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("must be superuser or replication role to open a Raft stream")));
+		refuse_role();
 
 	if (context == NULL || !IsA(context, CallContext) || context->atomic ||
 		SPI_inside_nonatomic_context())
@@ -204,6 +213,26 @@ wait_for_bytes(long timeout_ms)
 		proc_exit(1);
 }
 
+/*
+ * Ends the stream when the configuration ceases to name its role.  The sender may have fallen back
+ * on that role to bring us this very configuration, and would go on using it for Raft snapshots.
+ */
+static void
+check_role_is_current(RaftStream *stream)
+{
+	uint64		version = raft_group_config_version(stream->group);
+	bool		was_named = stream->role_is_named;
+
+	if (version == stream->role_checked_at)
+		return;
+	stream->role_checked_at = version;
+	stream->role_is_named = raft_group_names_role(stream->group, MyProcPort->user_name);
+	if (was_named && !stream->role_is_named && raft_group_is_running(stream->group))
+		ereport(ERROR,
+				(errcode(ERRCODE_ADMIN_SHUTDOWN),
+				 errmsg("the members no longer connect as role \"%s\"", MyProcPort->user_name)));
+}
+
 static void
 handle_interrupts(RaftStream *stream)
 {
@@ -213,6 +242,7 @@ handle_interrupts(RaftStream *stream)
 	 */
 	raft_handle_interrupts();
 	raft_end_if_server_stops(stream->group);
+	check_role_is_current(stream);
 	raft_admit_again(stream->group, &stream->caller, &stream->admission);
 	if (raft_inbox_closed(stream->inbox) || raft_inbox_lost(stream->inbox))
 		raft_high_water_store(&stream->marks);
@@ -517,6 +547,10 @@ serve_stream(FunctionCallInfo fcinfo, RaftStream *stream)
 	check_context(fcinfo);
 	read_call(fcinfo, stream);
 	raft_refuse_former_group(stream->group_id);
+
+	/* A former member must get the error above, even if raft_recover() has forgotten its role. */
+	if (!raft_may_be_member_role(GetUserId(), MyDatabaseId))
+		refuse_role();
 	stream->group = running_group();
 	raft_check_recipient(stream->group, stream->group_id, stream->recipient);
 	stream->self = stream->group->node_id;

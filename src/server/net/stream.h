@@ -28,6 +28,8 @@ typedef struct RaftStream
 	char	   *recipient;
 	RaftCaller	caller;
 	RaftAdmission admission;
+	bool		role_is_named;	/* a member's connection string has this session's role */
+	uint64		role_checked_at;	/* raft_group_config_version() for which we know that */
 	RaftInboxWriter *inbox;
 	bool		announced;		/* the stream's RaftArrival has been put into the inbox */
 

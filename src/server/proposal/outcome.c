@@ -20,6 +20,7 @@
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/proposal/outcome.h"
+#include "util/secrets.h"
 #include "utils/timestamp.h"
 
 bool
@@ -299,7 +300,8 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 				 errdetail("%sIt is committed at index %llu of term %llu and will be applied on every node.",
 						   reason, index, term) :
 				 errdetail("%sIt is committed at index %llu of term %llu; the applier of this node cannot continue: %s",
-						   reason, index, term, applier.last_error),
+						   reason, index, term,
+						   raft_shown_error(applier.last_error_code, applier.last_error)),
 				 applier.last_error[0] == '\0' ?
 				 errhint("Do not propose it again.  raft_wait(index, term) waits until it is applied.") :
 				 errhint("It is applied once the cause is gone, which \"pg_stat_raft\".\"apply_error\" shows.  raft_wait(index, term) waits for that.")));

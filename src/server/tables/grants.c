@@ -9,8 +9,8 @@
  * would stop COPY and TRUNCATE, or prevent the members from electing the leader on which the privileges could be
  * granted again.  So such a REVOKE succeeds, but leaves these privileges in place.
  *
- * The log and some other tables of ours hold users' data, and pg_read_all_data may read every
- * table.  But that role is subject to row-level security, so it must not find the data there.
+ * pg_read_all_data may read every table.  But some of ours hold what one server would keep from it,
+ * even with BYPASSRLS: rows that were deleted, configuration files, and the members' secret.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,6 +18,7 @@
 
 #include "access/htup_details.h"
 #include "access/xact.h"
+#include "catalog/heap.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_init_privs.h"
@@ -25,6 +26,7 @@
 #include "catalog/pg_proc.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
@@ -115,16 +117,22 @@ raft_public_privileges_after_statement(const Node *statement)
 				 errdetail("These functions check their callers themselves.")));
 }
 
-/* --- who may read users' data --- */
+/* --- who may read secrets --- */
 
 /*
- * Returns true if this is one of our tables that hold rows of users' tables, or messages that may
- * quote such rows; or its TOAST table.
+ * Returns true for one of our tables that pg_read_all_data must not read, or its TOAST table.
  */
 static bool
-holds_users_data(Oid relation)
+holds_secrets(Oid relation)
 {
-	static const char *const names[] = {"log", "in_doubt", "failures", "requests", "indexes", "maintenance"};
+	static const char *const names[] = {
+		/* rows of users' tables, or messages that may quote them */
+		"log", "in_doubt", "failures", "requests", "indexes", "maintenance",
+		/* the ids of the members' logs */
+		"peers", "node", "configuration", "installed",
+		/* lines of configuration files, and passwords that are not in effect */
+		"settings", "cross_group_changes"
+	};
 	Oid			schema = get_namespace_oid(RAFT_SCHEMA, true);
 
 	for (size_t i = 0; i < lengthof(names) && OidIsValid(schema); i++)
@@ -152,20 +160,28 @@ is_granted(Oid relation, Oid role)
 }
 
 bool
-raft_permits_reading(const RaftPermissions *wanted, bool complain)
+raft_permits_reading(const RaftPermissions *wanted, bool (*is_member) (Oid role), bool complain)
 {
 	Oid			role = OidIsValid(wanted->checkAsUser) ? wanted->checkAsUser : GetUserId();
 
 	if ((wanted->requiredPerms & ACL_SELECT) == 0 || superuser_arg(role) ||
-		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) ||
-		has_bypassrls_privilege(role) || !holds_users_data(wanted->relid) ||
-		is_granted(wanted->relid, role))
+		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) || !holds_secrets(wanted->relid) ||
+		is_granted(wanted->relid, role) || is_member(role))
 		return true;
 	if (complain)
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied for table %s", get_rel_name(wanted->relid)),
-				 errdetail("It can hold data of any table, without row-level security."),
-				 errhint("A member of pg_read_all_data also needs the BYPASSRLS attribute, or GRANT SELECT on this table.")));
+				 errdetail("It can hold deleted rows, or secrets of the Raft group."),
+				 errhint("A member of pg_read_all_data also needs GRANT SELECT on this table.")));
 	return false;
+}
+
+void
+raft_remove_secret_statistics(void)
+{
+	const RaftTable *tables[] = {&raft_peers_table, &raft_settings_table, &raft_cross_group_table};
+
+	for (size_t i = 0; i < lengthof(tables); i++)
+		RemoveStatistics(raft_table_lock(tables[i], ShareUpdateExclusiveLock), 0);
 }

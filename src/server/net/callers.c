@@ -18,6 +18,7 @@
 
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "server/group/shared.h"
 #include "server/group/status.h"
 #include "server/instance/database_label.h"
 #include "server/net/peer.h"
@@ -135,6 +136,10 @@ judge_role(Oid role, Oid database)
 		return ROLE_IS_ACCEPTED;
 	if (!has_rolreplication(role))
 		return ROLE_IS_OTHER;
+
+	/* Without the preload we have no settings.  Members must still get the error that says so. */
+	if (raft_shared == NULL)
+		return ROLE_IS_UNKNOWN;
 	name = GetUserNameFromId(role, false);
 	if (raft_conninfo_has_user(raft_member_options, name, &is_explicit))
 		return ROLE_IS_ACCEPTED;

@@ -144,5 +144,7 @@ raft_not_preloaded_explain(ErrorData *edata)
 		return;
 	edata->message = psprintf("%s, on a server that was started without raft_pg", edata->message);
 	edata->detail = pstrdup("The other members of the Raft group would not get the change.");
-	edata->hint = pstrdup("Add raft_pg to \"shared_preload_libraries\" and restart the server.  If it is never to be a member again, use DROP EXTENSION raft_pg in each database.");
+	edata->hint = pstrdup("Add raft_pg to \"shared_preload_libraries\" and restart the server.  "
+						  "If it is never to be a member again, "
+						  "use DROP EXTENSION raft_pg in each database.");
 }

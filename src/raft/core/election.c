@@ -265,7 +265,8 @@ election_wrote(RaftCore *core)
 void
 election_leader_unreachable(RaftCore *core)
 {
-	RaftTime	given_up = raft_max(core->now, core->leader_contact + election_broken_timeout(core));
+	RaftTime	given_up = raft_max(core->now,
+									core->leader_contact + election_broken_timeout(core));
 
 	core->leader_broken = true;
 	core->election_deadline = raft_min(core->election_deadline, given_up + 1 +

@@ -190,8 +190,8 @@ void
 raft_fallback_settings_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
-	bool		keeps = (IsA(statement, AlterRoleSetStmt) || IsA(statement, AlterDatabaseSetStmt)) &&
-		raft_fallback_settings_exist();
+	bool		sets = IsA(statement, AlterRoleSetStmt) || IsA(statement, AlterDatabaseSetStmt);
+	bool		keeps = sets && raft_fallback_settings_exist();
 
 	raft_utility_next(call);
 	if (keeps)

@@ -455,13 +455,18 @@ prepare_commit()
 
 # Builds and installs the last release in $work/release, if the history has it; then sets
 # "released_bin" to its programs.  It runs only for seconds, so it is not worth optimizing.
+# Several scripts may call this at once; the first one builds, and the others wait for that.
 prepare_release()
 {
-    local commit commit_bin COVERAGE= WITHOUT_LTO=1
+    local commit commit_bin COVERAGE= WITHOUT_LTO=1 record=$work/release.bin
 
     commit=$(<"$top/test/released/commit")
     has_commit "$commit" || return 0
-    prepare_commit "$commit" release 'COPT=-O0 -g1 -MD' && released_bin=$commit_bin
+    (
+        flock 6
+        [ -s "$record" ] ||
+            { prepare_commit "$commit" release 'COPT=-O0 -g1 -MD' && echo "$commit_bin" >"$record"; }
+    ) 6>"$work/release.lock" && released_bin=$(<"$record")
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

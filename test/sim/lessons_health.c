@@ -143,6 +143,7 @@ health_outlasts_short_silence(Sim *sim)
 	cluster_prepare(sim, 3);
 	sim->settings.core.heartbeat_interval = 100 * MS;
 	sim->settings.core.election_timeout = 2000 * MS;
+	sim->network.silent = true; /* broken connections would end the leadership early */
 	cluster_boot(sim);
 	cluster_sleep(sim, 7000 * MS);
 	leader = cluster_one_leader(sim);

@@ -252,7 +252,8 @@ network_send(Sim *sim, Node *from, const RaftMessage *message)
 	{
 		if (sim->tracing)
 			trace_message(sim, "no link", message);
-		report_unreachable(sim, from->id, to);
+		if (!net->silent)
+			report_unreachable(sim, from->id, to);
 		return;
 	}
 	net->bytes += sent.size;

@@ -399,6 +399,7 @@ typedef struct Network
 	bool		enabled[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];
 	bool		refused[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];	/* while a link is not enabled, its
 																 * sender knows; only in scripts */
+	bool		silent;			/* no sender learns that a link is not enabled */
 	bool		unreliable;
 	bool		unordered;		/* nothing is lost, but messages may overtake each other */
 	bool		long_reordering;

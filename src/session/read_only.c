@@ -284,6 +284,12 @@ raft_show_read_only(bool read_only)
 }
 
 bool
+raft_shows_read_only(void)
+{
+	return shows_read_only;
+}
+
+bool
 raft_read_only_begin(Oid database, Oid user, bool executes_sql)
 {
 	bool		read_only;

@@ -32,6 +32,9 @@ extern bool raft_read_only_begin(Oid database, Oid user, bool executes_sql);
 /* Says whether drivers are to take this session for one on a standby, whatever the node's role. */
 extern void raft_show_read_only(bool read_only);
 
+/* Returns true if drivers are told so.  That is decided at each transaction's first statement. */
+extern bool raft_shows_read_only(void);
+
 /* Returns true if this node's role makes the sessions of ordinary users read-only at present. */
 extern bool raft_node_is_standby(void);
 

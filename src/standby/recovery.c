@@ -28,6 +28,7 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/guc.h"
 #include "utils/pg_lsn.h"
 #include "utils/timestamp.h"
 
@@ -41,7 +42,7 @@ RAFT_SQL_FUNCTION(raft_sql_last_wal_replay_lsn);
 
 /* --- who sees what --- */
 
-/* Returns true if the role can take a physical backup, for which it must see the server as it is. */
+/* Returns true if the role can take a physical backup. */
 static bool
 may_back_up(void)
 {
@@ -63,13 +64,26 @@ runs_nodes(void)
 	return raft_preloaded && !IsBinaryUpgrade && !RecoveryInProgress();
 }
 
-/* Returns true if this node is to look like a standby to the role. */
+bool
+raft_is_backup_tool(void)
+{
+	/* These two ask pg_is_in_recovery() long before they begin a backup. */
+	bool		has_name = strncmp(application_name, "pgBackRest", strlen("pgBackRest")) == 0 ||
+		strncmp(application_name, "barman", strlen("barman")) == 0;
+
+	return (has_name || raft_backup_tool || get_backup_status() == SESSION_BACKUP_RUNNING) &&
+		may_back_up() && !(raft_preloaded && is_listed());
+}
+
+/* Returns true if this node is to look like a standby to the session. */
 static bool
 sees_standby(void)
 {
+	if (raft_is_backup_tool())
+		return false;
 	if (!raft_preloaded)
 		return !RecoveryInProgress() && raft_misses_preload();
-	return runs_nodes() && (!may_back_up() || is_listed()) && raft_node_is_standby();
+	return runs_nodes() && raft_node_is_standby();
 }
 
 bool

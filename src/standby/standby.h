@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * standby.h
- *	  Shows indexes of the group's log in the form of LSNs, which we call "positions".
+ *	  Makes a follower look and behave like a standby.  Indexes of the group's log are shown in
+ *	  the form of LSNs, which we call "positions".
  *
  *-------------------------------------------------------------------------
  */
@@ -11,6 +12,7 @@
 #include "raft_pg.h"
 
 #include "access/xlogdefs.h"
+#include "nodes/pg_list.h"
 
 /* The number of bytes by which each log entry advances the position. */
 #define RAFT_ENTRY_BYTES	(64 * 1024)
@@ -44,5 +46,16 @@ extern XLogRecPtr raft_current_position(void);
  * database.
  */
 extern bool raft_sees_positions(void);
+
+/* Returns true if the session belongs to a tool for physical backups, and must see the server. */
+extern bool raft_is_backup_tool(void);
+
+/*
+ * These raise the errors of a hot standby on a node that does not lead: for the tables of a query
+ * or of COPY, and for a utility statement.  raft_read_only_before_query() or
+ * raft_read_only_utility() must have seen the statement.
+ */
+extern void raft_standby_check_tables(const List *range_table);
+extern void raft_standby_check_statement(const Node *statement);
 
 #endif							/* RAFT_STANDBY_H */

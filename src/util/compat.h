@@ -239,10 +239,12 @@ typedef RelFileNode RaftRelFile;
 #if PG_VERSION_NUM >= 160000
 #define RAFT_CHECK_PERMS_PARAMS		List *range_table, List *permissions, bool complain
 #define RAFT_CHECK_PERMS_ARGS		range_table, permissions, complain
+#define RAFT_CHECK_PERMS_TABLES		range_table
 typedef RTEPermissionInfo RaftPermissions;
 #else
 #define RAFT_CHECK_PERMS_PARAMS		List *permissions, bool complain
 #define RAFT_CHECK_PERMS_ARGS		permissions, complain
+#define RAFT_CHECK_PERMS_TABLES		permissions
 typedef RangeTblEntry RaftPermissions;
 #endif
 

@@ -219,8 +219,12 @@ sub rows
 	my $path = $servers->admin($leader)->value(
 		q{SELECT coalesce(string_agg(quote_ident(nspname), ', '), 'public') FROM pg_namespace
 		WHERE nspname !~ '^(pg_|information_schema$|raft$)'});
-	$servers->admin($_)->send_query("SET LOCAL search_path = $path; $query")
-	  foreach 'plain', $servers->members;
+	$query = "SET LOCAL search_path = $path; $query";
+	$servers->admin($_)->send_query($query) foreach 'plain', $leader;
+
+	# only this setting lets a follower read its unlogged tables
+	$servers->admin($_)->send_query("SET LOCAL raft_pg.local_writes = on; $query")
+	  foreach $servers->followers;
 	foreach my $name ('plain', $servers->members)
 	{
 		my $result = $servers->admin($name)->answer;

@@ -43,7 +43,9 @@ sub restore
 		$early{$name} = $cluster->client($name);
 		$early{$name}->query('SELECT pg_wal_replay_resume()');
 	}
-	$node->poll_query_until('postgres', 'SELECT NOT pg_is_in_recovery()') or die;
+	$node->poll_query_until('postgres',
+		q{SELECT count(*) = 0 FROM pg_stat_activity WHERE backend_type = 'startup'})
+	  or die;
 	return $node;
 }
 

@@ -52,10 +52,28 @@ my $parallel    = $cluster->value($leader,
 
 is(ask($leader, $_, $in_recovery), 'f', "the leader is a primary to $_") foreach qw(shop monitor);
 is(ask($first,  'shop', $in_recovery), 't', 'a follower is a standby to an ordinary role');
-is(ask($first,  $_,     $in_recovery), 'f', "$_ can take a backup, and sees the server")
+is(ask($first, $_, $in_recovery), 't', "a follower is a standby to $_, who could take a backup")
   foreach qw(streamer archiver);
-is(ask($first, 'monitor', $in_recovery),
-	't', 'a replication role sees a standby although it can take a backup');
+is( join('', map { $cluster->value($_, $in_recovery) } $leader, $first, $second),
+	'ftt', 'a superuser finds one primary');
+
+foreach my $sign (
+	q{SET application_name = 'pgBackRest [backup]'},
+	'SET application_name = barman',
+	'SET raft_pg.backup_tool = on')
+{
+	is(ask($first, $_, "$sign; $in_recovery"), 'f', "$_ sees the server after $sign")
+	  foreach qw(streamer archiver);
+	is(ask($first, 'shop', "$sign; $in_recovery"),
+		't', "a role that can take no backup sees a standby after $sign");
+	is(ask($first, 'monitor', "$sign; $in_recovery"),
+		't', "a replication role sees a standby after $sign");
+}
+my $backup = $cluster->client($first);
+is($backup->value(q{SELECT pg_is_in_recovery() FROM pg_backup_start('test', true)}),
+	'f', 'a session that takes a backup sees the server');
+is($backup->run('SELECT pg_backup_stop(false)', $in_recovery),
+	't', 'a session sees a standby again after its backup');
 is(ask($first, 'shop', 'SELECT inlined() AND definer()'),
 	't', 'functions see a standby like their caller');
 is(ask($first, 'shop', "SET $parallel = on; $in_recovery"), 't',
@@ -65,7 +83,7 @@ is( ask($first, 'shop', 'SELECT (pg_is_wal_replay_paused(), pg_get_wal_replay_pa
 	'a follower says that its replay is not paused');
 
 my $prepared = $cluster->client($first);
-$prepared->run("PREPARE ask AS $in_recovery");
+$prepared->run('SET raft_pg.backup_tool = on', "PREPARE ask AS $in_recovery");
 is($prepared->value('EXECUTE ask') . $prepared->run('SET ROLE shop', 'EXECUTE ask'),
 	'ft', 'a cached plan follows SET ROLE');
 

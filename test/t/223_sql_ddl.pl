@@ -213,7 +213,7 @@ same(
 	'CREATE SCHEMA AUTHORIZATION porter; CREATE SCHEMA AUTHORIZATION former_porter');
 
 # unlogged tables
-sub rows_of { return $cluster->value($_[0], "SELECT count(*) FROM public.$_[1]") }
+sub rows_of { return $cluster->locally($_[0], "SELECT count(*) FROM public.$_[1]") }
 same(
 	'a table becomes unlogged',
 	'CREATE TABLE public.loaded (id int)',

@@ -54,7 +54,8 @@ sub events
 	my $reader = $readers{$name} or die "$name: $RaftClient::error";
 
 	$reader->value('SELECT raft_barrier()') if $name ne 'plain';
-	$reader->value($_) foreach 'SELECT pg_current_xact_id()', 'CHECKPOINT';
+	$reader->value($_)
+	  foreach 'SET LOCAL raft_pg.local_writes = on; SELECT pg_current_xact_id()', 'CHECKPOINT';
 	return join "\n", map { $reader->value($_) // () } q{
 		SELECT string_agg(CASE WHEN length(data) > 200 THEN left(data, 100) || md5(data)
 							   ELSE data END, chr(10))

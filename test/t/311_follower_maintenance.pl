@@ -216,7 +216,7 @@ is($holder->value('SET LOCAL enable_seqscan = off; SELECT count(*) FROM reading 
 	1, 'a rebuilt BRIN index finds a row that was updated meanwhile');
 
 $writer = $cluster->client($follower);
-$writer->value('BEGIN; SELECT pg_current_xact_id()');
+$writer->value('BEGIN; SET LOCAL raft_pg.local_writes = on; SELECT pg_current_xact_id()');
 lead('REINDEX INDEX shelf_pkey');
 $cluster->wait_for($follower,
 	'SELECT NOT EXISTS (TABLE raft.maintenance) OR EXISTS (SELECT FROM pg_locks WHERE NOT granted)'

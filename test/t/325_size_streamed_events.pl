@@ -52,7 +52,9 @@ sub events
 {
 	my ($name) = @_;
 
-	$cluster->value($name, $_) foreach 'SELECT pg_current_xact_id()', 'CHECKPOINT';  # flush the WAL
+	# flush the WAL
+	$cluster->value($name, $_)
+	  foreach 'SET LOCAL raft_pg.local_writes = on; SELECT pg_current_xact_id()', 'CHECKPOINT';
 	return join "\n", map { $cluster->value($name, $_) // die "$name cannot decode" } q{
 		SELECT coalesce(string_agg(data, chr(10)), '')
 			FROM pg_logical_slot_get_changes('text', NULL, NULL, 'include-xids', 'off',

@@ -176,7 +176,7 @@ $cluster->catch_up;
 RaftInjection->new($cluster, $leader)->set('committing', 'wait');
 $cluster->client($leader)->send_query("SELECT raft_transfer_leadership('$follower')");
 is(locks_at($leader, 'committing', 'r'), 0, 'an applier does not keep the unlogged tables locked');
-$cluster->becomes([$leader], 'SELECT count(*) FROM cache3',
+$cluster->becomes([$leader], 'SET LOCAL raft_pg.local_writes = on; SELECT count(*) FROM cache3',
 	0, 'a former leader empties its unlogged tables');
 
 done_testing();

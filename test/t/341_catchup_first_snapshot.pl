@@ -120,7 +120,8 @@ is( $session->value('EXECUTE one(1)'),
 	'a prepared statement survives a repair');
 is($session->value("SELECT ${type}::regtype"),
 	'mood', 'an OID that a client has cached survives a repair');
-is(run('c', 'SELECT count(*) FROM scratch'), 0, 'an unlogged table is empty, as after a crash');
+is($cluster->locally('c', 'SELECT count(*) FROM scratch'),
+	0, 'an unlogged table is empty, as after a crash');
 
 # --- a source that has not built an index, and has linearizable reads by default ---
 

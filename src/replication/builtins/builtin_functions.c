@@ -61,6 +61,7 @@ typedef enum Purpose
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
 	FOR_ROOM = 8,				/* from SQL version 1.1 on; see raft_sql_require_room() */
+	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
 	FOR_TWO_PHASE = FOR_STANDBY /* always; see twophase/listing.c */
@@ -76,14 +77,15 @@ static const struct
 	Oid			builtin;
 	const char *name;			/* name of the replacement, in schema "raft" */
 }			replacements[] = {
-	{FOR_XIDS, F_PG_CURRENT_XACT_ID, "current_xact_id"},
-	{FOR_XIDS, F_TXID_CURRENT, "current_xact_id"},
+	{FOR_XIDS | FOR_LEADER, F_PG_CURRENT_XACT_ID, "current_xact_id"},
+	{FOR_XIDS | FOR_LEADER, F_TXID_CURRENT, "current_xact_id"},
 	{FOR_XIDS, F_PG_CURRENT_XACT_ID_IF_ASSIGNED, "current_xact_id_if_assigned"},
 	{FOR_XIDS, F_TXID_CURRENT_IF_ASSIGNED, "current_xact_id_if_assigned"},
 	{FOR_XIDS, F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS, F_PG_XACT_STATUS, "xact_status"},
 	{FOR_XIDS, F_TXID_STATUS, "xact_status"},
+	{FOR_LEADER, F_PG_NOTIFY, "require_leader"},
 	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
 	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},
 	{FOR_ROOM, F_LO_FROM_BYTEA, "require_room"},
@@ -199,7 +201,7 @@ void
 raft_builtins_replace(bool replace)
 {
 	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0) |
-				(raft_sql_version() > 0 ? FOR_ROOM : 0));
+				(raft_sql_version() > 0 ? FOR_ROOM | FOR_LEADER : 0));
 }
 
 /*
@@ -222,7 +224,7 @@ raft_builtins_restore(void)
 bool
 raft_xid_functions_are_replaced(void)
 {
-	return OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID));
+	return OidIsValid(get_func_support(F_PG_CURRENT_SNAPSHOT));
 }
 
 void
@@ -300,6 +302,18 @@ translate_slots(Query *query)
 	}
 }
 
+/* Returns "result", which stands for this call, within a call of raft.require_leader(). */
+static Expr *
+require_leader(const FuncExpr *call, Expr *result)
+{
+	Const	   *name = makeConst(TEXTOID, -1, InvalidOid, -1,
+								 CStringGetTextDatum(get_func_name(call->funcid)), false, false);
+
+	return (Expr *) makeFuncExpr(find_function("require_leader"), call->funcresulttype,
+								 list_make2(result, name), InvalidOid, InvalidOid,
+								 COERCE_EXPLICIT_CALL);
+}
+
 /*
  * The planner support function of the built-in functions in replacements[].  It answers
  * SupportRequestSimplify with a call of our replacement for the built-in function, and any other
@@ -313,7 +327,9 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 
 	for (int i = 0; IsA(request, SupportRequestSimplify) && i < (int) lengthof(replacements); i++)
 	{
+		Purpose		purpose = replacements[i].purpose;
 		FuncExpr   *call;
+		Expr	   *result;
 
 		if (request->fcall->funcid != replacements[i].builtin)
 			continue;
@@ -324,7 +340,10 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 			break;
 		}
 		call = copyObjectImpl(request->fcall);
-		if (replacements[i].purpose == FOR_ROOM)
+		if (purpose == FOR_LEADER || ((purpose & FOR_LEADER) != 0 &&
+									  !raft_xid_functions_are_replaced()))
+			PG_RETURN_POINTER(require_leader(call, (Expr *) call));
+		if (purpose == FOR_ROOM)
 		{
 			/* The call remains, but the data, its last argument, passes through our function. */
 			llast(call->args) = makeFuncExpr(find_function(replacements[i].name), BYTEAOID,
@@ -342,11 +361,14 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 			call->args = lappend(call->args, makeBoolConst(false, false));
 		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
 			rename_standbys(request->root->parse);
-		if (replacements[i].purpose != FOR_XIDS)
+		if ((purpose & FOR_XIDS) == 0)
 			PG_RETURN_POINTER(call);
 		call->funcresulttype = get_func_rettype(call->funcid);
-		PG_RETURN_POINTER(makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,
-										  call->funccollid, COERCE_IMPLICIT_CAST));
+		result = (Expr *) makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,
+										  call->funccollid, COERCE_IMPLICIT_CAST);
+		if ((purpose & FOR_LEADER) != 0 && raft_sql_version() > 0)
+			result = require_leader(request->fcall, result);
+		PG_RETURN_POINTER(result);
 	}
 	PG_RETURN_POINTER(NULL);
 }

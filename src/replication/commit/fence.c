@@ -216,10 +216,10 @@ raft_fence_await(RaftGroup *group)
  * Raises an ERROR for a call of a built-in function that would return transaction ids from before
  * this node's election, which could be lower than ids that earlier leaders have returned.
  *
- * That can happen in two ways.  First, the planner replaces the calls of those functions that have
- * a planner support function (builtins/builtin_functions.c), so a call of the original comes from
- * an outdated plan.  Second, a function may return an MVCC snapshot from before the election, whose
- * xmax is below the ids of earlier leaders.
+ * That can happen in two ways.  First, while the planner replaces the calls of those functions
+ * (builtins/builtin_functions.c), a call of the original comes from an outdated plan.  Second, a
+ * function may return an MVCC snapshot from before the election, whose xmax is below the ids of
+ * earlier leaders.
  */
 void
 raft_fence_before_call(Oid function)
@@ -237,7 +237,7 @@ raft_fence_before_call(Oid function)
 	raft_xids_set_requested();
 	AcceptInvalidationMessages();
 	offset = raft_xids_offset(&floor);
-	if (OidIsValid(get_func_support(function)) ||
+	if (raft_xid_functions_are_replaced() ||
 		(raft_returns_snapshot(function) && ActiveSnapshotSet() &&
 		 raft_full_xid(GetActiveSnapshot()->xmax) + offset < floor))
 		refuse_old();

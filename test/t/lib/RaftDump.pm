@@ -49,11 +49,11 @@ sub dumped
 	  split /\n/, $out;
 }
 
-# All definitions and rows of these schemas.
+# All definitions and replicated rows of these schemas.
 sub contents
 {
 	my ($node, @schemas) = @_;
-	return dumped($node, map { ('-n', $_) } @schemas);
+	return dumped($node, '--no-unlogged-table-data', map { ('-n', $_) } @schemas);
 }
 
 # All definitions of the database.

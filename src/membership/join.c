@@ -23,12 +23,14 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
 #include "membership/membership.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
 #include "server/log/log.h"
+#include "server/net/archives.h"
 #include "server/net/environment.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
@@ -98,6 +100,44 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
 	raft_check_answer(answer, psprintf("the database at \"%s\"", join_to));
 }
 
+void
+raft_check_archive_to_enter(const char *node, const bytea *configuration)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_decode_members((const uint8 *) VARDATA(configuration),
+											  VARSIZE(configuration) - VARHDRSZ, &members);
+
+	raft_check_own_archive(XLogArchiveCommand, node, members, n, NULL);
+}
+
+/* Raises an ERROR if this server would share its archive with one of the group that it joins. */
+static void
+check_archive(const RaftJoinOptions *wanted)
+{
+	RaftGroupMember asked = {.name = "join_to",.conninfo = pstrdup(wanted->join_to)};
+	RaftAnswer	answer = {asked.name, asked.conninfo,.check = RAFT_ACCEPT_ANY_SERVER};
+	RaftGivenMembers listed;
+
+	/* A server that is a member must get all databases, whatever its archive is. */
+	if (raft_archive_key(XLogArchiveCommand) == 0 || raft_follows_main_database())
+		return;
+
+	/* The list also has the servers that are joining at the same time. */
+	if (raft_starts_from_settings(MyDatabaseId) && raft_members_list[0] != '\0')
+	{
+		raft_members_parse(raft_listed_members(), &listed);
+		raft_check_archive_to_enter(wanted->node, raft_members_bootstrap(&listed));
+		return;
+	}
+
+	/* Only the members' role may read the configuration, and a node that is alone has no address. */
+	answer.query = "SELECT payload FROM " RAFT_SCHEMA ".configuration";
+	raft_ask_members(&answer, 1, wanted->node, raft_connect_timeout_ms);
+	if (answer.n_rows > 0)
+		raft_check_archive_to_enter(wanted->node, DatumGetByteaP(parse_answer(&answer, 0, byteain)));
+	raft_check_own_archive(XLogArchiveCommand, wanted->node, &asked, 1, NULL);
+}
+
 /*
  * Asks a group to admit this database, following referrals until the leader answers, and fills in
  * *row from that answer.  The request is a call of raft.admit(), or of raft.admit_known() if this
@@ -113,6 +153,7 @@ raft_request_admission(const RaftJoinOptions *wanted, const RaftNodeRow *origina
 	RaftAnswer	answer;
 
 	raft_check_conninfo("join_to", join_to);
+	check_archive(wanted);
 	for (int i = 0;; i++)
 	{
 		ask_to_join(&answer, wanted->node, join_to,

@@ -129,6 +129,12 @@ extern bool raft_take_locale(const char *member, const char *conninfo);
 /* --- join.c --- */
 
 /*
+ * Raises an ERROR if this server, which is about to become "node" of a group, would share its WAL
+ * archive with another member of this encoded configuration.
+ */
+extern void raft_check_archive_to_enter(const char *node, const bytea *configuration);
+
+/*
  * Asks the group to admit this database, and fills in *row from the answer; the caller then inserts
  * the row into raft.node.  "original" is the row of raft.node that a clone (a promoted base backup
  * of a member) has inherited, and NULL if this database has no node.

@@ -24,12 +24,15 @@
 #include "membership/members.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
+#include "replication/ddl/local_statements.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/archives.h"
 #include "server/net/peer.h"
 #include "status/findings.h"
 #include "storage/fd.h"
 #include "util/secrets.h"
+#include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
 
@@ -121,7 +124,12 @@ raft_own_facts(bool whole_server)
 	RaftAnswer *facts = palloc0(sizeof(RaftAnswer));
 	List	   *others = NIL;
 	RaftAnswer *answers;
+	const char *command = raft_setting_in_file(PG_AUTOCONF_FILENAME, "archive_command");
 
+	/* For raft_check_own_archive() on other servers: the command that the next reload brings. */
+	command = command != NULL ? command : raft_setting_in_file(ConfigFileName, "archive_command");
+	RAFT_ANSWER_ADD(facts, NULL, "archive key", NULL,
+					psprintf(INT64_FORMAT, raft_archive_key(command)));
 	raft_add_facts(facts, NULL, server_facts_query);
 	add_adoptions(facts);
 	raft_add_database_facts(facts, NULL);

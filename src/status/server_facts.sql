@@ -39,10 +39,12 @@ SELECT 'unapplied setting', g.name, CASE s.source WHEN 'command line'
         OR s.source = 'command line' AND g.value IS NOT NULL
 UNION ALL
 -- The archive module with its settings, or else the command, unless that ignores the file.
-SELECT 'shared archive', name, raft.conceal_secret('.secret', setting || ARRAY(
+-- White space does not count, but version 1.0 has only the checksum of the exact text.
+SELECT 'shared archive', name, raft.conceal_secret('.secret', spelling || ARRAY(
            SELECT f.setting FROM pg_file_settings f
                WHERE f.name ^@ (s.setting || '.') AND applied ORDER BY f.name)::text)
-    FROM pg_settings s WHERE current_setting('archive_mode') <> 'off'
+    FROM pg_settings s, unnest(ARRAY[setting, translate(setting, E' \t\n', '')]) spelling
+    WHERE current_setting('archive_mode') <> 'off'
         AND (name = 'archive_library' AND setting <> ''
              OR name = 'archive_command' AND setting ~ '%[pf]')
 UNION ALL

@@ -229,12 +229,11 @@ $cluster->node('d')->stop;
 
 # --- archives and slots ---
 
-sub archive
-{
-	return run($_[0], "ALTER SYSTEM SET archive_command = '$_[1]'; SELECT pg_reload_conf()");
-}
+# ALTER SYSTEM would refuse another member's command.
+sub archive { return RaftShorthand::configure($_[0], archive_command => $_[1]); }
 
-archive($_, 'true %p sesame') foreach $leader, $odd;
+archive($leader, 'true %p sesame');
+archive($odd,    'true  %p  sesame');
 reports(
 	each_of('shared archive archive_command', $leader, $odd),
 	'servers with the same archive_command are reported');

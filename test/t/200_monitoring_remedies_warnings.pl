@@ -13,6 +13,7 @@ use RaftClock;
 use RaftPlants qw(sql wait_no_error);
 use RaftPreload;
 use RaftPublisher;
+use RaftShorthand ();
 use RaftSlots;
 use Test::More;
 
@@ -267,7 +268,7 @@ my @plants = (
 		  'Execute ALTER ROLE with only its name on the leader, which gives it to all servers.',
 		follow => sub { sql(a => postgres => "ALTER ROLE $_[0]{object}") } },
 	{   problem => 'shared archive',
-		plant   => sub { set_on($_, archive_command => 'true %p') foreach @all },
+		plant   => sub { RaftShorthand::configure($_, archive_command => 'true %p') foreach @all },
 		shows   => each_server('%s shared archive archive_command'),
 		remedy  => 'Give each server an archive of its own, with its name in the setting.',
 		follow  => sub { set_on($_, $_[0]{object} => "true %p $_") foreach @all } },

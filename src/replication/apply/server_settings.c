@@ -202,6 +202,7 @@ raft_server_setting_store(const char *name, const char *value)
 	old = raft_table_lookup(table, &key, 1);
 	if (old == NULL || !resets_unknown(name, value))
 		check_value(name, value);
+	raft_check_archive_setting(name, value);
 	if (old != NULL)
 		(void) raft_table_update(table, old->t_self, values, nulls);
 	else

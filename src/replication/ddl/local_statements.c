@@ -6,20 +6,25 @@
  * Installation guides of other extensions have two of these.  One replaces shared_preload_libraries
  * by ALTER SYSTEM; after its next restart, the server would no longer work for its groups.  The
  * other creates objects in template1, which only the databases that this server creates would get.
+ * And guides to backups give all servers the same archive_command.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/ddl/local_statements.h"
 
+#include "access/xlog.h"
 #include "catalog/pg_database.h"
 #include "commands/event_trigger.h"
 #include "miscadmin.h"
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/libraries.h"
 #include "server/group/group.h"
+#include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/archives.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
+#include "utils/builtins.h"
 #include "utils/guc.h"
 
 #define PRELOAD_SETTING		"shared_preload_libraries"
@@ -76,7 +81,7 @@ unloads_library(VariableSetStmt *set)
  * one.  A user without the privilege is left to AlterSystemSetConfigFile().
  */
 static void
-check_alter_system(VariableSetStmt *set)
+check_preload(VariableSetStmt *set)
 {
 	if (pg_parameter_aclcheck(PRELOAD_SETTING, GetUserId(), ACL_ALTER_SYSTEM) != ACLCHECK_OK ||
 		!unloads_library(set))
@@ -93,6 +98,48 @@ check_alter_system(VariableSetStmt *set)
 							   NameStr(form->datname)),
 					 errhint("List each library in quotes of its own, as in 'raft_pg', 'pg_stat_statements'.  To uninstall raft_pg, call raft_leave() first.")));
 	}
+}
+
+/* --- the WAL archive --- */
+
+void
+raft_check_archive_setting(const char *name, const char *value)
+{
+	bool		is_command = pg_strcasecmp(name, "archive_command") == 0;
+	RaftGroup  *main_group = raft_server_group();
+	bool		is_on;
+
+	if ((!is_command && pg_strcasecmp(name, "archive_mode") != 0) ||
+		(value == NULL && (value = raft_setting_in_file(ConfigFileName, name)) == NULL))
+		return;
+
+	/* Members may share an archive already.  Refuse only what would begin that. */
+	if (is_command ? strcmp(value, XLogArchiveCommand) == 0 :
+		XLogArchivingActive() || (parse_bool(value, &is_on) && !is_on))
+		return;
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
+	{
+		RaftGroup  *group = raft_group_find(RAFT_FORM(pg_database, tuple)->oid);
+		RaftGroupMember *members;
+		int			n;
+
+		/* If the whole server is replicated, all groups have the servers of the main group. */
+		if (group == NULL || (main_group != NULL && group != main_group))
+			continue;
+		n = raft_group_get_members(group, &members);
+		raft_check_own_archive(is_command ? value : XLogArchiveCommand, group->node_name,
+							   members, n, group);
+	}
+}
+
+/* Checks an ALTER SYSTEM by raft_check_archive_setting(), if the user has the privilege for it. */
+static void
+check_archive(VariableSetStmt *set)
+{
+	const char *name = set->kind == VAR_RESET_ALL ? "archive_command" : set->name;
+
+	if (pg_parameter_aclcheck(name, GetUserId(), ACL_ALTER_SYSTEM) == ACLCHECK_OK)
+		raft_check_archive_setting(name, ExtractSetVariableArgs(set));
 }
 
 /* --- template1 --- */
@@ -135,7 +182,10 @@ void
 raft_check_local_statement(Node *statement)
 {
 	if (IsA(statement, AlterSystemStmt))
-		check_alter_system(((AlterSystemStmt *) statement)->setstmt);
+	{
+		check_preload(((AlterSystemStmt *) statement)->setstmt);
+		check_archive(((AlterSystemStmt *) statement)->setstmt);
+	}
 	else if (raft_replicates_server())
 		warn_of_template(statement);
 }

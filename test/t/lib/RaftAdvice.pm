@@ -34,6 +34,7 @@ my %next_steps = (
 	'Remove a server'     => [ 'no member',   'removed' ],
 	'Change an address' => [ 'unreachable', 'no leader', 'no member', 'failed' ],
 	'Restore'           => [ 'no member',   'in recovery', 'failed' ],
+	'Recover a base backup' => [ 'no member', 'in recovery', 'failed' ],
 
 	# The first step comes before the decision to give the servers up.
 	'Restore from Barman'   => [ 'no member', 'in recovery', 'failed' ],

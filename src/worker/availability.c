@@ -39,6 +39,7 @@
 #include "server/group/status.h"
 #include "server/instance/database_label.h"
 #include "server/instance/priority.h"
+#include "server/net/shutdown.h"
 #include "util/pg_private.h"
 #include "worker/node.h"
 #include "worker/probe.h"
@@ -351,6 +352,10 @@ find_trouble(RaftNode *node, RaftAvailability *state)
 
 	if (trouble == NULL)
 		trouble = state->has_slow_log ? RAFT_SLOW_LOG : wraparound_trouble(state);
+
+	/* Keep the leadership from coming back.  A leader is left to finish its planned transfer. */
+	if (node->role != RAFT_LEADER && raft_shutdown_awaits_clients(node->group))
+		trouble = "the server is shutting down";
 
 	/*
 	 * A leader that has stepped down because of its slow log fails this one check, and so stays

@@ -72,8 +72,16 @@ configure($_, 'raft_pg.election_timeout',   '400ms') foreach $cluster->names;
 # --- a smart shutdown ---
 
 $leader = $cluster->wait_leader;
-$cluster->node($leader)->stop('smart');
-ok($load->wait_progress($progress),
+my $operator = $cluster->client($leader);
+kill 'TERM', $cluster->node($leader)->{_pid};
+$cluster->wait_until('a successor', sub { $operator->value('SELECT raft_is_leader()') eq 'f' });
+
+# Clients that propose on this server can go on, and it would wait for them.
+$operator->run(
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name ^@ 'load '});
+$operator->close;
+$cluster->node($leader)->stop('smart', fail_ok => 1);
+ok( !-e $cluster->node($leader)->data_dir . '/postmaster.pid' && $load->wait_progress($progress),
 	'a smart shutdown does not wait for the other members, and clients continue');
 $cluster->node($leader)->start;
 

@@ -4,8 +4,8 @@
  *	  Smart shutdown: the server waits until all clients have left, and the other nodes' streams are
  *	  clients.
  *
- * A leader that refuses new connections is of no use, so another node takes over.  Then the streams
- * end.
+ * A leader that refuses new connections is of no use, so another node takes over.  The streams end
+ * when the last client has left, since its session must see new commits, as on a standby.
  *
  * The postmaster sends no signal for a smart shutdown.  It only writes its status to
  * postmaster.pid.  The backend of an incoming stream reads that file when it wakes up, at most
@@ -16,6 +16,7 @@
 #include "raft_pg.h"
 
 #include "server/group/control.h"
+#include "server/group/shared.h"
 #include "server/instance/priority.h"
 #include "server/net/inbox.h"
 #include "server/net/shutdown.h"
@@ -45,6 +46,12 @@ raft_server_is_stopping(void)
 	FreeFile(file);
 	return n == LOCK_FILE_LINE_PM_STATUS &&
 		strncmp(line, PM_STATUS_STOPPING, strlen(PM_STATUS_STOPPING)) == 0;
+}
+
+bool
+raft_shutdown_awaits_clients(RaftGroup *group)
+{
+	return raft_shutdown_deadline(group) != 0 && pg_atomic_read_u32(&raft_shared->n_clients) > 0;
 }
 
 static bool
@@ -77,7 +84,7 @@ raft_end_if_server_stops(RaftGroup *group)
 		raft_shutdown_set_deadline(group, raft_now() + GRACE);
 		return;
 	}
-	if (raft_now() < end)
+	if (raft_now() < end || raft_shutdown_awaits_clients(group))
 		return;
 	raft_inboxes_wake(group->inboxes);	/* wake the idle streams, so that they end too */
 	ereport(ERROR,

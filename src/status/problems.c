@@ -178,7 +178,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"template", "warning", "concepts/databases.md#exceptions",
-		"Make the same changes in template1 on all servers."
+		"Make the same changes in template1 on all servers, with raft_pg.local_writes on."
 	},
 	{
 		"no room", "warning", "reference/settings.md#raft_pgmax_groups",

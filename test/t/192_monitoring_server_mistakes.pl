@@ -35,17 +35,6 @@ sub reports
 	return like($found, $pattern, $property);
 }
 
-# Executes SQL in a new session, and returns its warnings.
-sub warnings_of
-{
-	my ($name, $sql, %options) = @_;
-	my $client = $cluster->client($name, %options);
-
-	$client->{notices} = [];
-	$client->value($sql);
-	return join "\n", @{ $client->{notices} };
-}
-
 # --- a server that waits for its group ---
 
 $cluster->start_again('a');
@@ -98,11 +87,10 @@ is(error($leader, 'DROP DATABASE test', user => 'dev'),
 # --- template1 ---
 
 my @template = (dbname => 'template1');
-is( warnings_of(
-		$leader, 'CREATE TEMP TABLE t (id int PRIMARY KEY); COMMENT ON DATABASE template1 IS NULL',
-		@template),
-	'',
-	'temporary tables and shared objects draw no warning in template1');
+my @local    = (@template, options => '-c raft_pg.local_writes=on');
+is(error($leader, $_, @template), '', "template1 allows $_")
+  foreach 'CREATE TEMP TABLE t (id serial PRIMARY KEY); CREATE INDEX ON t (id); DROP TABLE t',
+  'COMMENT ON DATABASE template1 IS NULL', 'REINDEX TABLE pg_am', 'DROP OWNED BY monitor';
 foreach (
 	[ 'CREATE EXTENSION seg',                           'extension seg' ],
 	[ 'GRANT CREATE ON SCHEMA public TO dev',           'schema public' ],
@@ -111,16 +99,14 @@ foreach (
 {
 	my ($sql, $object) = @$_;
 
-	like(
-		warnings_of($odd, $sql, @template),
-		qr/\A.*not replicated.*\z/,
-		"$sql draws one warning in template1");
+	like(error($leader, $sql, @template), qr/^0A000 .*not replicated/, "template1 refuses $sql");
+	is(error($odd, $sql, @local), '', "with local writes, template1 allows $sql");
 	reports(
 		$leader,
 		q{problem = 'template'},
 		qr/\A$odd template template1 .*$object.*\z/,
 		"a template that differs by $sql is reported");
-	warnings_of($_, $sql, @template) foreach $leader, $third;
+	error($_, $sql, @local) foreach $leader, $third;
 }
 reports($leader, 'true', qr/^$/, 'templates that were changed alike are not reported');
 run($_, 'REVOKE CONNECT ON DATABASE template1 FROM PUBLIC') foreach $cluster->names;

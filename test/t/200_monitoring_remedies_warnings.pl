@@ -55,6 +55,11 @@ sub set_on
 }
 sub set_everywhere { return sql(a => postgres => "SELECT raft_alter_system('$_[0]', $_[1])"); }
 
+sub change_template
+{
+	return sql($_[0], template1 => 'SET raft_pg.local_writes = on', 'CREATE TABLE note (id int)');
+}
+
 sub restart
 {
 	foreach my $name (@_)
@@ -250,10 +255,10 @@ my @plants = (
 		}
 	},
 	{   problem => 'template',
-		plant   => sub { sql(b => template1 => 'CREATE TABLE note (id int)') },
+		plant   => sub { change_template('b') },
 		shows   => 'b template template1',
-		remedy  => 'Make the same changes in template1 on all servers.',
-		follow  => sub { sql($_, template1 => 'CREATE TABLE note (id int)') foreach qw(a c) } },
+		remedy  => 'Make the same changes in template1 on all servers, with raft_pg.local_writes on.',
+		follow  => sub { change_template($_) foreach qw(a c) } },
 	{   problem => 'tablespace',
 		plant   => sub { sql(a => postgres => q{CREATE TABLESPACE fast LOCATION ''}) },
 		shows   => 'b tablespace fast; c tablespace fast',

@@ -93,8 +93,11 @@ my $found = 'succeeded: ' . $cluster->node($leader)->port . "\n";
 is(port_found_by(), $found, 'a superuser who asks for a writable template1 finds the leader');
 is(port_found_by('user=builder'),
 	$found, 'an ordinary role that asks for a writable template1 finds the leader');
-is(error($new, 'CREATE TABLE local (); DROP TABLE local', dbname => 'template1'),
-	'', "a superuser can still change a follower's template1");
+is( error(
+		$new, 'SET raft_pg.local_writes = on; CREATE TABLE local (); DROP TABLE local',
+		dbname => 'template1'),
+	'',
+	"a superuser can still change a follower's template1");
 
 # --- a server that waits to join ---
 

@@ -77,7 +77,8 @@ like($cluster->outcome($leader, 'CREATE DATABASE shop', user => 'guest'),
 like($cluster->outcome($follower, 'CREATE DATABASE shop'),
 	qr/^25006/, 'a follower creates no database, even for a superuser');
 
-$cluster->outcome($leader, 'CREATE TABLE inherited AS SELECT 7 AS id', dbname => 'template1');
+$cluster->client($leader, dbname => 'template1')
+  ->run('SET raft_pg.local_writes = on', 'CREATE TABLE inherited AS SELECT 7 AS id');
 is(app($follower, 'CREATE DATABASE shop OWNER boss CONNECTION LIMIT 20'),
 	'ok', 'a database is created through a relay');
 is(app($third, 'CREATE TABLE item AS SELECT 1::bigint AS id', dbname => 'shop'),

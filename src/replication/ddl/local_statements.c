@@ -152,6 +152,9 @@ check_archive(VariableSetStmt *set)
 static bool
 changes_this_database(Node *statement)
 {
+	/* Tools execute these in every database, to maintain it or before they drop a role. */
+	if (IsA(statement, ReindexStmt) || IsA(statement, DropOwnedStmt))
+		return false;
 	if (IsA(statement, GrantStmt))
 		return EventTriggerSupportsObjectType(((GrantStmt *) statement)->objtype);
 	if (IsA(statement, CommentStmt))
@@ -162,20 +165,20 @@ changes_this_database(Node *statement)
 		raft_statement_scope(statement) != RAFT_SCOPE_TEMPORARY;
 }
 
-/* Warns of DDL in template1, once in each transaction, since a script may have many statements. */
+/* Refuses DDL in this server's own template1, unless the session has asked for local writes. */
 static void
-warn_of_template(Node *statement)
+check_template(Node *statement)
 {
-	static LocalTransactionId warned = InvalidLocalTransactionId;
-
-	if (raft_my_lxid() == warned || raft_group_find_unlocked(MyDatabaseId) != NULL ||
+	if (raft_writes_are_local() || raft_group_find_unlocked(MyDatabaseId) != NULL ||
 		!changes_this_database(statement) || raft_find_database("template1") != MyDatabaseId)
 		return;
-	warned = raft_my_lxid();
-	ereport(WARNING,
-			(errmsg("changes of database \"template1\" are not replicated"),
-			 errdetail("A new database is a copy of the template of the server that leads at that time."),
-			 errhint("Make the same change on each server.  raft_check() reports templates that differ.")));
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot change database \"template1\", which is not replicated"),
+			 errdetail("A new database is a copy of the template of the server that leads then."),
+			 errhint("Rename a replicated database to template1, as \"Copying a database\" in the "
+					 "manual shows.  Or make the change on each server, as a superuser with "
+					 "\"raft_pg.local_writes\" on.")));
 }
 
 void
@@ -187,5 +190,5 @@ raft_check_local_statement(Node *statement)
 		check_archive(((AlterSystemStmt *) statement)->setstmt);
 	}
 	else if (raft_replicates_server())
-		warn_of_template(statement);
+		check_template(statement);
 }

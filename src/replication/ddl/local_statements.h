@@ -15,7 +15,7 @@
 /*
  * Checks the parse tree of a utility statement before it is executed.  Raises ERROR 22023 for an
  * ALTER SYSTEM after which a server that has a node would start without raft_pg, and applies
- * raft_check_archive_setting().  With raft_pg.databases = '*', warns of DDL in template1.
+ * raft_check_archive_setting().  With raft_pg.databases = '*', refuses DDL in template1.
  */
 extern void raft_check_local_statement(Node *statement);
 

@@ -44,11 +44,13 @@ sub sql { return output('psql', '-XqAt', '-v', 'ON_ERROR_STOP=1', '-d', shift, @
 sub run { return sql($_[0], '-c', $_[1]); }
 
 # All lines of a dump that do not name the extension; sequences may be ahead.  A restore moves
-# some casts and parentheses, also without raft_pg.
+# some casts and parentheses, also without raft_pg.  Like a standby, a follower dumps no rows of
+# unlogged tables.
 sub contents
 {
 	return join "\n", grep { !/^(--|\\(un)?restrict|$)|EXTENSION.* raft_pg|pg_catalog\.setval/ }
-	  split /\n/, output('pg_dump', '-d', @_) =~ s/[()]|::text(\[\])?//gr;
+	  split /\n/,
+	  output('pg_dump', '--no-unlogged-table-data', '-d', @_) =~ s/[()]|::text(\[\])?//gr;
 }
 
 # --- what the owner of the database sees and does ---

@@ -359,7 +359,7 @@ static void
 add_incoming(Row *row, RaftGroup *group, RaftNodeId id)
 {
 	RaftStreamRefusal refusal;
-	bool		refused = raft_refusals_get(id, &refusal);
+	bool		refused = raft_refusals_get(MyDatabaseId, id, &refusal);
 
 	add(row, BoolGetDatum(raft_inbox_connected(group->inboxes, id)), false);
 	add_text(row, refused ? refusal.reason : NULL);

@@ -182,19 +182,28 @@ check_listed(const RaftCluster *cluster, const RaftNodeRow *self)
 	return findings;
 }
 
+/* Returns true, and fills *refusal, if a member of a database's former group has lately called. */
+static bool
+find_former_member(Oid database, RaftStreamRefusal *refusal)
+{
+	return raft_refusals_get(database, 0, refusal) && refusal->is_former &&
+		!TimestampDifferenceExceeds(refusal->last, GetCurrentTimestamp(),
+									RAFT_LINK_MAX_REFUSED_BACKOFF_MS * 3 / 2);
+}
+
 /*
  * Adds a finding if a member of our former group has lately tried to open a stream, as it does
  * when it starts.  That finds those whose addresses we no longer know.  "asked" lists the servers
  * whose present state we know better.
  */
 static List *
-check_refused_streams(List *findings, const RaftCluster *cluster, const RaftNodeRow *self, const List *asked)
+check_refused_streams(List *findings, const RaftCluster *cluster, const List *asked)
 {
 	RaftStreamRefusal refusal;
 
-	if (!raft_refusals_get(0, &refusal) || refusal.name[0] == '\0' ||
-		memcmp(refusal.group_id, self->former_group, RAFT_GROUP_ID_BYTES) != 0 ||
-		TimestampDifferenceExceeds(refusal.last, GetCurrentTimestamp(), RAFT_LINK_MAX_REFUSED_BACKOFF_MS * 3 / 2))
+	/* A former member's main group stops its other nodes, perhaps before they have called us. */
+	if (!find_former_member(MyDatabaseId, &refusal) &&
+		!(raft_follows_main_database() && find_former_member(raft_roles_database(), &refusal)))
 		return findings;
 	if (is_member(cluster, refusal.name))
 		return findings;		/* an empty server has taken its place since */
@@ -232,5 +241,5 @@ raft_check_members(const RaftCluster *cluster)
 													 missing));
 		}
 	}
-	return check_refused_streams(findings, cluster, &self, asked);
+	return check_refused_streams(findings, cluster, asked);
 }

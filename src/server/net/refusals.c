@@ -62,15 +62,15 @@ raft_refusals_shmem_startup(void)
 	}
 }
 
-/* Returns the slot of this sender in the current database, or NULL.  Caller must hold the lock. */
+/* Returns the slot of this sender in a database, or NULL.  Caller must hold the lock. */
 static Slot *
-find_slot(RaftNodeId sender)
+find_slot(Oid database, RaftNodeId sender)
 {
 	for (int i = 0; i < N_SLOTS; i++)
 	{
 		Slot	   *slot = &refusals->slots[i];
 
-		if (slot->database == MyDatabaseId && slot->sender == sender)
+		if (slot->database == database && slot->sender == sender)
 			return slot;
 	}
 	return NULL;
@@ -99,19 +99,19 @@ take_slot(RaftNodeId sender)
 }
 
 bool
-raft_refusals_note(RaftNodeId sender, const char *name, const uint8 *group_id, const char *reason)
+raft_refusals_note(RaftNodeId sender, const char *name, bool is_former, const char *reason)
 {
 	Slot	   *slot;
 	bool		due;
 
 	LWLockAcquire(refusals->lock, LW_EXCLUSIVE);
-	slot = find_slot(sender);
+	slot = find_slot(MyDatabaseId, sender);
 	if (slot == NULL)
 		slot = take_slot(sender);
 	slot->refusal.last = GetCurrentTimestamp();
 	raft_copy_text(slot->refusal.reason, sizeof(slot->refusal.reason), reason);
 	raft_copy_text(slot->refusal.name, sizeof(slot->refusal.name), name);
-	memcpy(slot->refusal.group_id, group_id, RAFT_GROUP_ID_BYTES);
+	slot->refusal.is_former = is_former;
 	due = raft_log_throttle_due(&slot->throttle, reason);
 	LWLockRelease(refusals->lock);
 	return due;
@@ -123,7 +123,7 @@ raft_refusals_end(RaftNodeId sender)
 	Slot	   *slot;
 
 	LWLockAcquire(refusals->lock, LW_EXCLUSIVE);
-	slot = find_slot(sender);
+	slot = find_slot(MyDatabaseId, sender);
 	if (slot != NULL)
 		slot->database = InvalidOid;
 
@@ -131,19 +131,19 @@ raft_refusals_end(RaftNodeId sender)
 	 * Also forget refusals of unidentified senders: while the group was stopped, this sender's
 	 * were recorded as such.
 	 */
-	slot = find_slot(0);
+	slot = find_slot(MyDatabaseId, 0);
 	if (slot != NULL)
 		slot->database = InvalidOid;
 	LWLockRelease(refusals->lock);
 }
 
 bool
-raft_refusals_get(RaftNodeId sender, RaftStreamRefusal *refusal)
+raft_refusals_get(Oid database, RaftNodeId sender, RaftStreamRefusal *refusal)
 {
 	Slot	   *slot;
 
 	LWLockAcquire(refusals->lock, LW_SHARED);
-	slot = find_slot(sender);
+	slot = find_slot(database, sender);
 	if (slot != NULL)
 		*refusal = slot->refusal;
 	LWLockRelease(refusals->lock);

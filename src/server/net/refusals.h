@@ -19,7 +19,7 @@ typedef struct RaftStreamRefusal
 
 	/* what the sender has claimed to be; empty if it has not come that far */
 	char		name[RAFT_MAX_NODE_NAME + 1];
-	uint8		group_id[RAFT_GROUP_ID_BYTES];
+	bool		is_former;		/* a member of the group that raft_recover() has replaced */
 } RaftStreamRefusal;
 
 extern void raft_refusals_shmem_request(void);
@@ -27,11 +27,12 @@ extern void raft_refusals_shmem_startup(void);
 
 /*
  * Records in shared memory that a stream into this database was refused.  "sender" is the member
- * that opened it, or 0 if unknown; "name", which may be NULL, and "group_id" are those that it has given.
+ * that opened it, or 0 if unknown; "name", which may be NULL, is the one that it has given.
  * Returns true if the caller should write the refusal to the server log, and false if the same reason was
  * logged recently.
  */
-extern bool raft_refusals_note(RaftNodeId sender, const char *name, const uint8 *group_id, const char *reason);
+extern bool raft_refusals_note(RaftNodeId sender, const char *name, bool is_former,
+							   const char *reason);
 
 /*
  * Forgets the recorded refusals of this member's streams, and of streams from unknown senders, in
@@ -40,9 +41,9 @@ extern bool raft_refusals_note(RaftNodeId sender, const char *name, const uint8 
 extern void raft_refusals_end(RaftNodeId sender);
 
 /*
- * Copies to *refusal the latest refusal of a stream from this member.  Returns false if none is
- * recorded, for example because a stream has been accepted since.
+ * Copies to *refusal the latest refusal of a stream from this member into a database.  Returns
+ * false if none is recorded, for example because a stream has been accepted since.
  */
-extern bool raft_refusals_get(RaftNodeId sender, RaftStreamRefusal *refusal);
+extern bool raft_refusals_get(Oid database, RaftNodeId sender, RaftStreamRefusal *refusal);
 
 #endif							/* RAFT_REFUSALS_H */

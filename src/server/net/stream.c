@@ -593,11 +593,13 @@ refuse_stream(const RaftStream *stream)
 	ErrorData  *error = CopyErrorData();
 	const char *sender = stream->caller.name;
 	const char *reason = error->message;
+	RaftNodeId	id = stream->admission.known ? stream->caller.intro.id : 0;
+	bool		is_former = id == 0 && error->sqlerrcode == RAFT_ERRCODE_SET_BACK;
 
 	FlushErrorState();
 	if (error->detail != NULL)
 		reason = psprintf("%s (%s)", error->message, error->detail);
-	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, sender, stream->group_id, reason) ||
+	if (!raft_refusals_note(id, sender, is_former, reason) ||
 		error->sqlerrcode == ERRCODE_CANNOT_CONNECT_NOW || stream->admission.is_early)
 		error->output_to_server = false;
 	error->hide_stmt = true;

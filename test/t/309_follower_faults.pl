@@ -66,7 +66,10 @@ my $migration = q{SET search_path = s, public;
 	ALTER TABLE kept ALTER code TYPE text; INSERT INTO kept VALUES ('b');
 	CREATE TABLE fresh (id serial PRIMARY KEY, t text); INSERT INTO fresh (t) VALUES (noise());
 	CREATE UNLOGGED TABLE loose (id serial PRIMARY KEY, t text)};
-my $usable = q{SELECT count(bt_index_check(indexrelid, true)), (SELECT count(*) FROM s.loose),
+
+# A follower lets us read its unlogged tables only with local writes.
+my $usable = q{SET raft_pg.local_writes = on;
+	SELECT count(bt_index_check(indexrelid, true)), (SELECT count(*) FROM s.loose),
 		(SELECT last_value FROM s.loose_id_seq), (SELECT last_value > 0 FROM s.fresh_id_seq)
 	FROM pg_index, pg_class c WHERE c.oid = indrelid AND relnamespace = 's'::regnamespace};
 

@@ -17,14 +17,20 @@ my @all     = $cluster->names;
 my $backups = 0;
 
 # Starts the former members against all advice, while they cannot reach a.  They elect a leader of their own, which
-# commits a row.  Then a returns.
+# commits a row.  Then a returns, and they stop at their next attempt to connect to it.
 sub split_group
 {
 	leave_out_others();
 	stop('a');
 	$cluster->start_again(qw(b c));
 	$cluster->on_leader('CREATE TABLE IF NOT EXISTS stray AS SELECT 1', qw(b c));
-	return $cluster->start_again('a');
+	$cluster->start_again('a');
+	return $cluster->in_database(
+		postgres => sub {
+			$cluster->becomes(
+				[qw(b c)], 'SELECT state FROM raft_state()',
+				'failed',  'former members that have a leader stop when the survivor returns');
+		});
 }
 
 # Follows the remedy for b and c.  A test: their old directories have what clients have written there.

@@ -548,6 +548,10 @@ serve_stream(FunctionCallInfo fcinfo, RaftStream *stream)
 	read_call(fcinfo, stream);
 	raft_refuse_former_group(stream->group_id);
 
+	/* Look before we accept the role: check_role_is_current() must notice any later change. */
+	stream->role_is_named = raft_my_group() != NULL &&
+		raft_group_names_role(raft_my_group(), MyProcPort->user_name);
+
 	/* A former member must get the error above, even if raft_recover() has forgotten its role. */
 	if (!raft_may_be_member_role(GetUserId(), MyDatabaseId))
 		refuse_role();

@@ -72,8 +72,28 @@ like(
 	$cluster->error('c', 'CREATE EXTENSION raft_pg; SELECT raft_start()', dbname => 'second'),
 	qr/^55000 the first Raft group/,
 	'an adoption must begin in the main database');
-run('c', 'CREATE SCHEMA raft', 'second');
+foreach (
+	[ 'a schema "raft"', 'CREATE SCHEMA raft', 'DROP SCHEMA raft', '42P06' ],
+	[   'a partition key that differs between servers',
+		'CREATE TABLE keyed (owner regrole) PARTITION BY HASH (owner)',
+		'DROP TABLE keyed', '0A000' ])
+{
+	my ($what, $create, $drop, $code) = @$_;
+
+	run('c', $create, 'second');
+	like(
+		$cluster->error(
+			'c', 'CREATE EXTENSION IF NOT EXISTS raft_pg; SELECT raft_start()',
+			dbname => 'postgres'),
+		qr/^$code/,
+		"raft_start() refuses a server whose other database has $what");
+	run('c', $drop, 'second');
+}
+my $late = $cluster->client('c', dbname => 'second');
+$late->run('BEGIN', 'CREATE SCHEMA raft');
 perform('From one server to three', steps => [2], 'the existing server' => 'c');
+$late->run('COMMIT');
+$late->close;
 is(insert('c', 1), '', "after one raft_start(), a server's other database takes writes at once");
 $cluster->becomes(['a'], 'SELECT name FROM raft.databases',
 	'second', 'the group knows a database that cannot be adopted yet, so its name is taken');

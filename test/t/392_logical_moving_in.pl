@@ -54,20 +54,17 @@ $cluster->node('a')->stop;
 $cluster->configure(['a'], databases => '*', node => 'a');
 $cluster->start_again(@all);
 lead('CREATE EXTENSION IF NOT EXISTS raft_pg');
-like(
-	$cluster->error('a', 'SELECT raft_start()'),
-	qr/^0A000 .*subscription "xa" has option "two_phase"/,
-	'raft_start() refuses a subscription with two_phase');
-lead('DROP SUBSCRIPTION xa', 'SELECT raft_start()');
-finds(
-	'incomplete database',
-	qr/^a second .*subscription "xb" has option "two_phase"/m,
-	'raft_check() names a subscription with two_phase in another database');
-like(
-	logs(),
-	qr/cannot start yet: .*"xb".*\n.*HINT: .* subscription/,
-	'the server log says how to adopt a database whose subscription has two_phase');
-$cluster->node('a')->safe_psql('second', 'DROP SUBSCRIPTION xb');
+foreach ([ xb => 'second' ], [ xa => 'postgres' ])
+{
+	my ($subscription, $database) = @$_;
+
+	like(
+		$cluster->error('a', 'SELECT raft_start()'),
+		qr/^0A000 .*subscription "$subscription" has option "two_phase"/,
+		"raft_start() refuses a subscription with two_phase in database $database");
+	$cluster->node('a')->safe_psql($database, "DROP SUBSCRIPTION $subscription");
+}
+lead('SELECT raft_start()');
 ok($cluster->wait_servers(@all),
 	'a database is adopted once its subscription with two_phase is dropped');
 $leader = $cluster->wait_leader;

@@ -78,11 +78,21 @@ raft_is_row_capture(const Trigger *trigger)
 		strncmp(trigger->tgname, NAME_PREFIX, strlen(NAME_PREFIX)) == 0;
 }
 
+/* Returns true for a relation whose rows are replicated if its database is. */
+static bool
+is_users_table(Form_pg_class form)
+{
+	return form->oid >= FirstNormalObjectId &&
+		(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE ||
+		 form->relkind == RELKIND_MATVIEW) &&
+		form->relpersistence == RELPERSISTENCE_PERMANENT &&
+		form->relnamespace != get_namespace_oid(RAFT_SCHEMA, true);
+}
+
 bool
 raft_is_replicated(Oid table)
 {
 	HeapTuple	tuple;
-	Form_pg_class form;
 	bool		is_replicated;
 
 	if (table < FirstNormalObjectId || !raft_replicates_database())
@@ -90,12 +100,7 @@ raft_is_replicated(Oid table)
 	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(table));
 	if (!HeapTupleIsValid(tuple))
 		return false;
-	form = (Form_pg_class) GETSTRUCT(tuple);
-	is_replicated =
-		(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE ||
-		 form->relkind == RELKIND_MATVIEW) &&
-		form->relpersistence == RELPERSISTENCE_PERMANENT &&
-		form->relnamespace != get_namespace_oid(RAFT_SCHEMA, true);
+	is_replicated = is_users_table((Form_pg_class) GETSTRUCT(tuple));
 	ReleaseSysCache(tuple);
 	return is_replicated;
 }
@@ -307,7 +312,7 @@ raft_tables_to_replicate(void)
 		if (form->relkind == RELKIND_PARTITIONED_TABLE &&
 			form->relpersistence != RELPERSISTENCE_TEMP)
 			raft_check_partition_key(form->oid);
-		if (form->relkind != RELKIND_RELATION || !raft_is_replicated(form->oid))
+		if (form->relkind != RELKIND_RELATION || !is_users_table(form))
 			continue;
 		raft_check_access_method(form->oid, form->relam);
 		tables = lappend_oid(tables, form->oid);

@@ -14,6 +14,41 @@ CREATE FUNCTION raft.require_leader(result anyelement, function text)
 COMMENT ON FUNCTION raft.require_leader(anyelement, text)
     IS 'returns the result of a function that a standby refuses, unless this node is a follower';
 
+ALTER TABLE raft.applied
+    ADD COLUMN xid_horizon bigint, ADD COLUMN xids_complete bigint, ADD COLUMN recent_xids bytea;
+COMMENT ON COLUMN raft.applied.xid_horizon
+    IS 'all transactions of the group below this id have ended, or are prepared';
+COMMENT ON COLUMN raft.applied.xids_complete
+    IS 'from this id on, a transaction that this node has not recorded has not committed';
+COMMENT ON COLUMN raft.applied.recent_xids
+    IS 'the first id and the bits of the newest bitmap, which is not in raft.committed_xids yet';
+ALTER TABLE raft.in_doubt ADD COLUMN xid bytea;
+ALTER TABLE raft.in_doubt ALTER xid SET STORAGE MAIN;    -- it is read without a snapshot
+COMMENT ON COLUMN raft.in_doubt.xid IS 'its transaction ids, in part 0';
+
+CREATE TABLE raft.committed_xids (
+    slot  integer NOT NULL PRIMARY KEY,
+    first bigint NOT NULL,
+    bits  bytea NOT NULL
+) WITH (fillfactor = 90, vacuum_truncate = off, autovacuum_analyze_threshold = 1000000000);
+COMMENT ON TABLE raft.committed_xids IS 'the group''s recent commits, for pg_xact_status()';
+COMMENT ON COLUMN raft.committed_xids.slot IS 'position of the row in a ring';
+COMMENT ON COLUMN raft.committed_xids.first IS 'the transaction id for which the first bit stands';
+COMMENT ON COLUMN raft.committed_xids.bits IS 'a bit for each id, which is set if it has committed';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.committed_xids
+    EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_row_change BEFORE INSERT OR UPDATE OR DELETE ON raft.committed_xids
+    FOR EACH ROW EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.committed_xids
+    ENABLE ALWAYS TRIGGER refuse_change, ENABLE ALWAYS TRIGGER refuse_row_change;
+SELECT raft.hide_own_tables();
+
+DO $$ BEGIN
+    EXECUTE pg_catalog.format('COMMENT ON COLUMN raft.log.kind IS %L', pg_catalog.replace(
+        pg_catalog.col_description(attrelid, attnum), 'verify, ', 'verify, xid (transaction ids), '))
+        FROM pg_catalog.pg_attribute WHERE attrelid = 'raft.log'::regclass AND attname = 'kind';
+END $$;
+
 -- Revokes what ALTER DEFAULT PRIVILEGES in this database has granted.
 DO $$
 DECLARE
@@ -25,6 +60,12 @@ BEGIN
             AND grantee NOT IN (0, proowner)
     LOOP
         EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION %s FROM %s', added, holder);
+    END LOOP;
+    FOR holder IN SELECT grantee FROM pg_catalog.pg_class, pg_catalog.aclexplode(relacl)
+        WHERE oid = 'raft.committed_xids'::regclass AND grantee <> relowner
+    LOOP
+        EXECUTE pg_catalog.format('REVOKE ALL ON raft.committed_xids FROM %s',
+                                  CASE holder WHEN 0 THEN 'PUBLIC' ELSE holder::text END);
     END LOOP;
 END
 $$;

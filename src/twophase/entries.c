@@ -8,7 +8,8 @@
  * PREPARE TRANSACTION sends a RAFT_SEGMENT_PREPARE, then the segments that COMMIT would send, and last a
  * RAFT_SEGMENT_LOCKS.  The RAFT_SEGMENT_PREPARE has the flags (1 byte), the gid and the key of the owner.
  * COMMIT PREPARED and ROLLBACK PREPARED send a RAFT_SEGMENT_DECISION, which has a RaftResolution (1 byte)
- * and the gid.  Strings end with a zero byte.
+ * and the gid.  COMMIT PREPARED then repeats the transaction's RAFT_SEGMENT_XID.  Strings end with a zero
+ * byte.
  *
  *-------------------------------------------------------------------------
  */
@@ -92,7 +93,7 @@ applies_at_once(const RaftSegment *segment)
 }
 
 /*
- * Returns the next part of a transaction's changes as a bytea.  Locks and padding go into "head" instead,
+ * Returns the next part of a transaction's changes as a bytea.  Locks, ids and padding go into "head" instead,
  * which is the row of part 0.
  */
 static Datum
@@ -110,6 +111,8 @@ collect_part(RaftBatchRun *run, RaftSegments *segments, RaftInDoubt *head)
 			raft_counter_apply(run, segments->entry, &segment);
 		else if (segment.type == RAFT_SEGMENT_LOCKS)
 			head->locks = PointerGetDatum(cstring_to_text_with_len(segment.data, segment.size));
+		else if (segment.type == RAFT_SEGMENT_XID)
+			head->xid = PointerGetDatum(cstring_to_text_with_len(segment.data, segment.size));
 		else
 			raft_segment_append(&part, segment.type, segment.data, segment.size);
 	}
@@ -204,7 +207,10 @@ raft_twophase_apply(RaftBatchRun *run, RaftSegments *rest, const RaftSegment *fi
 				(errcode(RAFT_ERRCODE_DIFFERS),
 				 errmsg("prepared transaction \"%s\" does not exist on this node", gid)));
 	if (commits)
+	{
+		raft_segments_apply(run, rest, 0);
 		return;
+	}
 	run->events = RAFT_EVENTS_NONE;
 	raft_pressure_restart_clock();
 }

@@ -15,6 +15,8 @@
 #include "access/genam.h"
 #include "access/heapam.h"
 #include "access/table.h"
+#include "access/tableam.h"
+#include "replication/builtins/xid_segment.h"
 #include "server/tables/table.h"
 #include "storage/procarray.h"
 #include "utils/builtins.h"
@@ -33,6 +35,7 @@ enum
 	COLUMN_PADDING,
 	COLUMN_LOCKS,
 	COLUMN_CHANGES,
+	COLUMN_XID,
 	N_COLUMNS
 };
 
@@ -43,9 +46,9 @@ raft_in_doubt_insert(const RaftInDoubt *row)
 	Datum		values[N_COLUMNS] = {
 		CStringGetTextDatum(row->gid), Int32GetDatum(row->part), TimestampTzGetDatum(row->prepared),
 		CStringGetTextDatum(row->owner), Int32GetDatum(row->flags), Int32GetDatum(row->padding),
-		row->locks, row->changes
+		row->locks, row->changes, row->xid
 	};
-	bool		nulls[N_COLUMNS] = {false};
+	bool		nulls[N_COLUMNS] = {[COLUMN_XID] = row->xid == (Datum) 0};
 
 	raft_table_insert(table, values, nulls);
 	table_close(table, NoLock);
@@ -76,6 +79,7 @@ read_row(Relation table, HeapTuple tuple)
 	row->padding = DatumGetInt32(values[COLUMN_PADDING]);
 	row->locks = values[COLUMN_LOCKS];
 	row->changes = values[COLUMN_CHANGES];
+	row->xid = values[COLUMN_XID];
 	if ((tuple->t_data->t_infomask & HEAP_XMAX_INVALID) == 0 && TransactionIdIsInProgress(xmax))
 	{
 		row->local_prepared = xmax;
@@ -153,4 +157,47 @@ raft_in_doubt_list(void)
 	systable_endscan(scan);
 	table_close(table, AccessShareLock);
 	return rows;
+}
+
+/* Returns a value of the column "xid" as a segment. */
+static RaftSegment
+xid_segment(Datum value)
+{
+	const bytea *data = DatumGetByteaPP(value);
+
+	return (RaftSegment) {RAFT_SEGMENT_XID, VARSIZE_ANY_EXHDR(data), VARDATA_ANY(data)};
+}
+
+void
+raft_in_doubt_encode_xid(StringInfo out, const RaftInDoubt *row)
+{
+	RaftSegment segment = row->xid == (Datum) 0 ? (RaftSegment) {0} : xid_segment(row->xid);
+
+	raft_segment_append(out, RAFT_SEGMENT_XID, segment.data, segment.size);
+}
+
+/* We check the visibility ourselves, to take no predicate locks: see raft_in_doubt_list(). */
+void
+raft_in_doubt_add_ids(Snapshot snapshot, StringInfo ids)
+{
+	Relation	table = raft_table_open(&raft_in_doubt_table, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(table, InvalidOid, false, SnapshotAny, 0, NULL);
+	RaftSeenXids seen = {.committed = *ids};
+	HeapTuple	tuple;
+
+	while ((tuple = systable_getnext(scan)) != NULL)
+	{
+		bool		isnull;
+		Datum		value = heap_getattr(tuple, COLUMN_XID + 1, RelationGetDescr(table), &isnull);
+
+		if (!isnull && table_tuple_satisfies_snapshot(table, scan->slot, snapshot))
+		{
+			RaftSegment segment = xid_segment(value);
+
+			raft_xid_segment_apply(&seen, &segment);
+		}
+	}
+	*ids = seen.committed;
+	systable_endscan(scan);
+	table_close(table, AccessShareLock);
 }

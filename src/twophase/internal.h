@@ -46,7 +46,7 @@ extern pg_atomic_uint32 *raft_reserved_xids;
 											 * it */
 #define RAFT_IN_DOUBT_MOVES			0x20	/* it may have moved a row to another partition */
 
-/* One row of raft.in_doubt.  Its two bytea values may be TOAST pointers. */
+/* One row of raft.in_doubt.  Its bytea values may be TOAST pointers. */
 typedef struct RaftInDoubt
 {
 	const char *gid;
@@ -58,6 +58,7 @@ typedef struct RaftInDoubt
 								 * raft_padding_length() */
 	Datum		locks;
 	Datum		changes;
+	Datum		xid;			/* the data of its RAFT_SEGMENT_XID; 0 = none */
 
 	/* These come from the tuple's header. */
 	TransactionId local_prepared;	/* the running transaction that has deleted the row, if any */
@@ -80,6 +81,12 @@ extern List *raft_in_doubt_list(void);
  * ends.  TOAST needs an active snapshot.
  */
 extern RaftInDoubt *raft_in_doubt_take(const char *gid, int part);
+
+/* Implements RaftInDoubtHooks.add_ids. */
+extern void raft_in_doubt_add_ids(Snapshot snapshot, StringInfo ids);
+
+/* Appends the RAFT_SEGMENT_XID of a stored transaction, if it has one. */
+extern void raft_in_doubt_encode_xid(StringInfo out, const RaftInDoubt *row);
 
 /* Returns true if another part follows this one. */
 extern bool raft_in_doubt_continues(const RaftInDoubt *row);

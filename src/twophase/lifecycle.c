@@ -130,5 +130,6 @@ raft_twophase_check_upgrade(const Node *statement)
 }
 
 const RaftInDoubtHooks raft_in_doubt_callbacks = {
-	require_none, has_ddl, has_locks_in, release_local_prepared, discard_transactions, roll_back_all
+	require_none, has_ddl, has_locks_in, release_local_prepared, discard_transactions, roll_back_all,
+	raft_in_doubt_add_ids
 };

@@ -181,6 +181,8 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 				(errmsg("cannot commit DDL that was prepared during pg_upgrade of this node"),
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
 	raft_twophase_encode_decision(entry, row->gid, resolution);
+	if (commits)
+		raft_in_doubt_encode_xid(entry, row);
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	index = raft_commit_propose(group, &committer, entry, commits ? row->padding : 0, has_ddl);

@@ -549,36 +549,6 @@ raft_full_xid(TransactionId xid)
 	return U64FromFullTransactionId(next) + (int32) (xid - XidFromFullTransactionId(next));
 }
 
-/*
- * Adds an offset to the xids in a value of type pg_snapshot, in place, and then removes the
- * running xids below "floor".  Relies on the layout of that type in xid8funcs.c, which is also its
- * format on disk.
- */
-Datum
-raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor)
-{
-	struct
-	{
-		int32		header;
-		uint32		nxip;
-		uint64		xmin;
-		uint64		xmax;
-		uint64		xip[FLEXIBLE_ARRAY_MEMBER]; /* sorted */
-	}		   *ids = (void *) DatumGetPointer(snapshot);
-	uint32		kept = 0;
-
-	ids->xmax += offset;
-	ids->xmin = Min(Max(ids->xmin + offset, floor), ids->xmax);
-	for (uint32 i = 0; i < ids->nxip; i++)
-	{
-		if (ids->xip[i] + offset >= floor)
-			ids->xip[kept++] = ids->xip[i] + offset;
-	}
-	ids->nxip = kept;
-	SET_VARSIZE(ids, (char *) &ids->xip[kept] - (char *) ids);
-	return snapshot;
-}
-
 /* Returns the server's next OID.  Relies on GetNewObjectId(), which assigns it under OidGenLock. */
 Oid
 raft_next_oid(void)

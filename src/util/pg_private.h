@@ -192,12 +192,6 @@ extern bool raft_consume_xids(FullTransactionId target);
 extern uint64 raft_full_xid(TransactionId xid);
 
 /*
- * Adds "offset" to all xids in a value of type pg_snapshot, in place.  Then makes the xids below
- * "floor" count as completed, as far as the snapshot's xmax allows.  Returns the value.
- */
-extern Datum raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor);
-
-/*
  * These read this server's OID counter, and advance it; it never goes back.  A follower keeps its
  * counter up with the leader's, because a row may still contain the OID of a dropped object, and a
  * new leader must not give that OID to another object.

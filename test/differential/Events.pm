@@ -73,7 +73,8 @@ sub await_streaming
 		foreach (1 .. 10)
 		{
 			my $xid = $servers->admin($name)->value(
-				qq{SELECT max((txid_snapshot_xmax(txid_current_snapshot()) >> 32 << 32)
+				qq{SET LOCAL raft_pg.local_writes = on;
+					SELECT max((txid_snapshot_xmax(txid_current_snapshot()) >> 32 << 32)
 					+ backend_xid::text::bigint) $parallel_applier AND EXISTS (SELECT FROM pg_locks
 					WHERE pid = a.pid AND relation < 16384 AND mode = 'RowExclusiveLock')});
 
@@ -102,7 +103,8 @@ sub count_streamed
 	my $streamed = delete $self->{streamed} // return;
 	my $is_kept  = grep {
 		!$self->{servers}
-		  ->attempt($_, "SELECT 1 / (txid_status($streamed->{xids}{$_}) = 'committed')::int")
+		  ->attempt($_, "SET LOCAL raft_pg.local_writes = on;
+			SELECT 1 / (txid_status($streamed->{xids}{$_}) = 'committed')::int")
 	} keys %{ $streamed->{xids} };
 	my $what = 'streamed DDL ' . ($is_kept ? 'committed' : 'discarded');
 

@@ -115,7 +115,7 @@ my $xid = $cluster->value($leader, "SELECT backend_xid FROM pg_stat_activity WHE
 $points{$leader}->kill_server('commit_is_next');
 $points{$leader}->clear('commit_is_next');
 $cluster->start_again($leader);
-is($cluster->value($leader, "SELECT pg_catalog.txid_status($xid)"),
+is($cluster->value($leader, "SET LOCAL raft_pg.local_writes = on; SELECT txid_status($xid)"),
 	'aborted', 'the xid in an entry is not used again, even if its transaction wrote nothing');
 all_have(0, 'the group goes on after a crash in a commit that wrote no WAL');
 

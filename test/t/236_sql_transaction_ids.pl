@@ -201,9 +201,8 @@ store_ids(1);
 lead_on('b');
 is_beyond('transaction ids continue on the next leader');
 store_ids(1);
-is( on_standby(
-		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
-	't',
+my $is_passed = 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox';
+ok( $cluster->wait_until('the horizon', sub { on_standby('postgres', $is_passed) eq 't' }),
 	"a node's standby sees transaction ids that agree with its snapshots");
 $standby->stop('fast', fail_ok => 1);
 

@@ -163,7 +163,7 @@ is($cluster->differences($leader),      '', 'the catalogs are equal after stream
 sub is_kept
 {
 	my ($begun, $name) = @_;
-	my $status = "SELECT pg_xact_status('$begun')";
+	my $status = "SET LOCAL raft_pg.local_writes = on; SELECT pg_xact_status('$begun')";
 
 	return is(outcome('SELECT 1') . ' ' . $cluster->value($follower, $status), '1 committed',
 		$name);

@@ -86,7 +86,11 @@ sub same
 		[ +{ map { $_ => $events->{$leader} } $cluster->names }, $status ], $name);
 }
 
-sub status { return $cluster->value($follower, "SELECT pg_xact_status('$xid')") }
+sub status
+{
+	return $cluster->value($follower,
+		"SET LOCAL raft_pg.local_writes = on; SELECT pg_xact_status('$xid')");
+}
 
 run('CREATE ROLE app; GRANT CREATE ON SCHEMA public TO app',
 	'CREATE PUBLICATION everything FOR ALL TABLES; SET ROLE app',

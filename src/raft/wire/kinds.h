@@ -38,9 +38,10 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_FAILOVER_SLOT = 17,	/* creates, advances or drops a logical failover slot */
 	RAFT_ENTRY_PADDING = 18,	/* has no effect, but gives logical decoding more LSNs for the next
 								 * transaction's changes */
-	RAFT_ENTRY_MESSAGE = 19		/* a message for logical decoding that is not transactional */
+	RAFT_ENTRY_MESSAGE = 19,	/* a message for logical decoding that is not transactional */
+	RAFT_ENTRY_XID = 20			/* reserves transaction ids, or says which have ended */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_MESSAGE	/* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_XID	/* highest known to this version */
 
 static inline bool
 raft_is_transaction(uint8_t kind)

@@ -65,6 +65,8 @@ typedef struct Applier
 	RaftTime	retry_at;
 	RaftTime	statistics_at;	/* when to force a flush that pgstat_report_stat() has postponed; 0
 								 * = none is postponed */
+	uint64		horizon;		/* raft.applied.xid_horizon, when we last looked */
+	RaftTime	horizon_at;		/* when to propose a new one; 0 = nobody waits for it */
 	RaftApplierStatus status;	/* counters and last error, as shown in pg_stat_raft */
 } Applier;
 
@@ -100,6 +102,14 @@ extern void raft_retry_end(Applier *applier);
  * applier is noticed just like one that raises an error. "arg" is the Applier.
  */
 extern void raft_retry_at_exit(int code, Datum arg);
+
+/* --- xid_horizon.c --- */
+
+/*
+ * On an idle leader, tells the followers of the end of transactions that have asked for their ids.
+ * Call this again at applier->horizon_at.
+ */
+extern void raft_applier_advance_horizon(Applier *applier);
 
 /* --- progress.c --- */
 

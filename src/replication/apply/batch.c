@@ -229,8 +229,10 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	run->applied.term = last->term;
 	run->applied.clock = last->clock;
 	run->applied.next_xid = run->next_xid;
-	if (run->next_xid != 0)
+	if (run->next_xid != 0 && run->xids.horizon == 0)
 		raft_xids_follow(run->next_xid);
+	raft_note_session_commits(&run->xids, stored + 1, run->batch->first - 1);
+	run->applied.seen = &run->xids;
 	raft_applied_store(stored, &run->applied);
 	if (run->origin.size > 0)
 	{
@@ -327,6 +329,8 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	{
 		if (!is_ahead(batch, i, state))
 			apply_entry(&run, batch->first + i, &batch->entries[i]);
+		else
+			raft_note_session_commit(&run.xids, batch->first + i, &batch->entries[i].entry);
 		CHECK_FOR_INTERRUPTS();
 		if (!raft_batch_can_end(batch, ++i))
 			continue;
@@ -438,6 +442,7 @@ apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	 * it set.
 	 */
 	(void) raft_inserter_has_blamed();
+	raft_batch_reach_xids(batch);
 	raft_index_workers_allow();
 	do
 		attempt = try_without_subtransactions(batch, stored, state);

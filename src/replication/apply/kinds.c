@@ -156,6 +156,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_CHUNK, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_RELEASE, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_PADDING, NULL, execute_padding, NULL},
+	{RAFT_ENTRY_XID, NULL, raft_xid_entry_execute, NULL},
 	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},

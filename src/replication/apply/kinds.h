@@ -46,6 +46,7 @@ typedef struct RaftBatchRun
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
 								 * counting this node's current term as leader; passed to
 								 * raft_xids_follow(); 0 = none */
+	RaftSeenXids xids;			/* what these entries say of their transactions' ids */
 
 	/*
 	 * In the parallel applier, the reader that has already consumed the first chunks of the
@@ -107,6 +108,24 @@ pg_noreturn extern void raft_report_damaged_entry(RaftIndex index, const char *d
  * "stored" is the index that the row must hold beforehand.
  */
 extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);
+
+/* --- xid_horizon.c --- */
+
+/*
+ * Uses up xids, so that the rows of the batch get an xmin that is at least their transactions' ids
+ * on the leader.  Call this outside a transaction.
+ */
+extern void raft_batch_reach_xids(const RaftBatch *batch);
+
+/* Applies a RAFT_ENTRY_XID, whose data is one RAFT_SEGMENT_XID. */
+extern void raft_xid_entry_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/*
+ * These add to a RaftSeenXids what entries say that this node's sessions have committed: one entry,
+ * or a range of the log, which may be empty.
+ */
+extern void raft_note_session_commit(void *arg, RaftIndex index, const RaftEntry *entry);
+extern void raft_note_session_commits(RaftSeenXids *seen, RaftIndex first, RaftIndex last);
 
 /* --- command.c --- */
 

@@ -22,6 +22,8 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "replication/apply/kinds.h"
+#include "replication/builtins/xid_segment.h"
+#include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/order/pressure.h"
@@ -401,17 +403,39 @@ apply_entry(RaftIndex index, RaftIndex stored)
 }
 
 /*
+ * Begins to read the transaction's chunks, and uses up xids until we have reached the id that it has
+ * on the leader.  We cannot do that in the transaction that stores its rows.
+ */
+static void
+begin_reading(RaftIndex first)
+{
+	MemoryContext context = CurrentMemoryContext;
+	RaftSegment segment;
+	uint64		id = 0;
+
+	raft_session_begin();
+	MemoryContextSwitchTo(TopMemoryContext);
+	run.begun = raft_chunks_begin_reading(first);
+	run.begun->await = await_chunk;
+	if (raft_chunks_is_next(run.begun, RAFT_SEGMENT_XID) &&
+		raft_chunks_next_segment(run.begun, &segment))
+		id = raft_xid_segment_id(&segment);
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	raft_xids_reach(id);
+}
+
+/*
  * Applies one large transaction in the parallel applier: applies its chunks as they arrive, waits
  * for its final entry, applies that, and commits.
  */
 static void
 apply_transaction(RaftParallel *shared)
 {
+	begin_reading(shared->first);
 	raft_index_workers_allow();
 	raft_session_begin();
 	raft_yield_like_autovacuum(true);
-	run.begun = raft_chunks_begin_reading(shared->first);
-	run.begun->await = await_chunk;
 	apply_streamed_rows(run.begun);
 	(void) await_chunk(PG_UINT32_MAX);
 	raft_yield_like_autovacuum(false);

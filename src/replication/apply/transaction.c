@@ -22,6 +22,7 @@
 #include "replication/apply/alignment.h"
 #include "replication/apply/discard.h"
 #include "replication/apply/kinds.h"
+#include "replication/builtins/xid_segment.h"
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/refresh.h"
@@ -209,6 +210,9 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 			case RAFT_SEGMENT_SEQUENCE:
 			case RAFT_SEGMENT_NEXT_XID:
 				raft_counter_apply(run, entry, &segment);
+				break;
+			case RAFT_SEGMENT_XID:
+				raft_xid_segment_apply(&run->xids, &segment);
 				break;
 			case RAFT_SEGMENT_ORIGIN:
 				run->events = RAFT_EVENTS_WITH_ORIGIN;

@@ -3,10 +3,9 @@
  * builtin_functions.c
  *	  Replaces built-in functions, for transaction ids, for logical decoding and for a standby's state.
  *
- * The replacements of pg_current_xact_id() and its relatives add an offset to xids, so that the ids that
- * users see do not go back after a failover (xids.h).  The replacement of pg_get_publication_tables() hides
- * the extension's tables.  The replacements of pg_is_in_recovery() and the like are in src/standby, and
- * those for replication slots and messages in src/logical.
+ * The replacement of pg_get_publication_tables() hides the extension's tables.  Those of
+ * pg_current_xact_id() and its relatives are in src/session, those of pg_is_in_recovery() and the like
+ * in src/standby, and those for replication slots and messages in src/logical.
  *
  * No hook sees the call of a built-in function, but
  * simplify_function() lets a function's planner support function replace the call, in queries and
@@ -44,25 +43,22 @@
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
-#include "utils/xid8.h"
 
 RAFT_SQL_FUNCTION(raft_sql_builtin_support);
 RAFT_SQL_FUNCTION(raft_sql_replace_builtins);
-RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
-RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
-RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
-RAFT_SQL_FUNCTION(raft_sql_xact_status);
 RAFT_SQL_FUNCTION(raft_sql_published_tables);
 
 /* Why a function is replaced, and when.  The values can be combined. */
 typedef enum Purpose
 {
-	FOR_XIDS = 1,				/* if raft_builtins_replace() is asked to */
+	FOR_XIDS = 1,				/* from SQL version 1.1 on, or if raft_builtins_replace() is asked
+								 * to */
 	FOR_DECODING = 2,			/* with wal_level = logical */
 	FOR_STANDBY = 4,			/* always */
 	FOR_ROOM = 8,				/* from SQL version 1.1 on; see raft_sql_require_room() */
 	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
+	FOR_STATUS = FOR_STANDBY,	/* always, since pg_xact is wrong after any failover */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
 	FOR_TWO_PHASE = FOR_STANDBY /* always; see twophase/listing.c */
 } Purpose;
@@ -83,8 +79,8 @@ static const struct
 	{FOR_XIDS, F_TXID_CURRENT_IF_ASSIGNED, "current_xact_id_if_assigned"},
 	{FOR_XIDS, F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
-	{FOR_XIDS, F_PG_XACT_STATUS, "xact_status"},
-	{FOR_XIDS, F_TXID_STATUS, "xact_status"},
+	{FOR_XIDS | FOR_STATUS, F_PG_XACT_STATUS, "xact_status"},
+	{FOR_XIDS | FOR_STATUS, F_TXID_STATUS, "xact_status"},
 	{FOR_LEADER, F_PG_NOTIFY, "require_leader"},
 	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
 	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},
@@ -201,7 +197,7 @@ void
 raft_builtins_replace(bool replace)
 {
 	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0) |
-				(raft_sql_version() > 0 ? FOR_ROOM | FOR_LEADER : 0));
+				(raft_sql_version() > 0 ? FOR_XIDS | FOR_ROOM | FOR_LEADER : 0));
 }
 
 /*
@@ -340,8 +336,7 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 			break;
 		}
 		call = copyObjectImpl(request->fcall);
-		if (purpose == FOR_LEADER || ((purpose & FOR_LEADER) != 0 &&
-									  !raft_xid_functions_are_replaced()))
+		if (purpose == FOR_LEADER)
 			PG_RETURN_POINTER(require_leader(call, (Expr *) call));
 		if (purpose == FOR_ROOM)
 		{
@@ -371,70 +366,6 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 		PG_RETURN_POINTER(result);
 	}
 	PG_RETURN_POINTER(NULL);
-}
-
-/*
- * Replaces pg_current_xact_id().  Returns the transaction's xid plus the offset that keeps ids
- * from going back after a failover (raft_xids_offset()), and records that the transaction has
- * asked for its id.
- */
-Datum
-raft_sql_current_xact_id(PG_FUNCTION_ARGS)
-{
-	FullTransactionId xid = DatumGetFullTransactionId(pg_current_xact_id(fcinfo));
-
-	raft_xids_set_requested();
-	PG_RETURN_UINT64(U64FromFullTransactionId(xid) + raft_xids_offset(NULL));
-}
-
-/*
- * Replaces pg_current_xact_id_if_assigned().  Returns NULL if the transaction has no xid, and
- * otherwise does what raft_sql_current_xact_id() does: it returns the xid plus the offset that
- * keeps ids from going back after a failover.
- */
-Datum
-raft_sql_current_xact_id_if_assigned(PG_FUNCTION_ARGS)
-{
-	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
-		PG_RETURN_NULL();
-	return raft_sql_current_xact_id(fcinfo);
-}
-
-/*
- * Replaces pg_current_snapshot().  Adds to the snapshot's xids the offset that keeps ids from
- * going back after a failover.
- *
- * Running transactions whose resulting ids are below "floor", the bound on the ids of earlier leaders, are
- * shown as completed.  The write fence prevents these transactions from committing replicated rows, and in
- * such rows the same ids stand for committed transactions of earlier leaders.
- */
-Datum
-raft_sql_current_snapshot(PG_FUNCTION_ARGS)
-{
-	uint64		floor;
-	uint64		offset = raft_xids_offset(&floor);
-
-	return raft_shift_snapshot(pg_current_snapshot(fcinfo), offset, floor);
-}
-
-/*
- * Replaces pg_xact_status().  The argument includes the offset that keeps ids from going back
- * after a failover, so we subtract that offset first.  Returns NULL for a normal id below the
- * offset, which no transaction of this server can have.
- */
-Datum
-raft_sql_xact_status(PG_FUNCTION_ARGS)
-{
-	uint64		id = DatumGetUInt64(PG_GETARG_DATUM(0));
-	uint64		offset = raft_xids_offset(NULL);
-
-	/* The special xids, such as FrozenTransactionId, are the same on every node. */
-	if (id < FirstNormalTransactionId)
-		offset = 0;
-	if (id < offset)
-		PG_RETURN_NULL();
-	fcinfo->args[0].value = UInt64GetDatum(id - offset);
-	return pg_xact_status(fcinfo);
 }
 
 PGFunction

@@ -26,7 +26,7 @@ extern bool raft_returns_snapshot(Oid function);
 
 /*
  * Starts (replace is true) or stops replacing the built-in functions for transaction ids by ours,
- * in this database.  In either case, the functions for logical decoding are replaced if and only
+ * in this database; SQL version 1.1 always has ours.  In either case, the functions for logical decoding are replaced if and only
  * if wal_level is "logical", and those for a standby's state are replaced.
  */
 extern void raft_builtins_replace(bool replace);

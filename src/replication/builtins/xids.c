@@ -13,7 +13,7 @@
  *
  * 2. If it is more than MAX_DISTANCE xids behind, or using them up would bring wraparound too
  * close, a new leader adds whole epochs to the ids that SQL sees in this database
- * (builtin_functions.c).  The server's counter stays, so nothing else is affected.
+ * (session/transaction_ids.c).  The server's counter stays, so nothing else is affected.
  *
  * A "visible id" is an id as SQL sees it: the server's full xid plus these added epochs.
  *
@@ -26,6 +26,9 @@
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "replication/builtins/builtin_functions.h"
+#include "replication/builtins/xid_segment.h"
+#include "server/group/workers.h"
+#include "server/proposal/propose.h"
 #include "server/tables/node.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
@@ -33,8 +36,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * A follower keeps its xid counter close to the leader's by using up xids.  It does so only once
- * it is this many behind, so that most of the applier's transactions need not.
+ * With entries that do not name their ids, as before ALTER EXTENSION, a follower uses up xids only
+ * once it is this many behind the leader.
  */
 #define FOLLOW_DISTANCE		4096
 
@@ -46,39 +49,29 @@
 #define MAX_DISTANCE		(1 << 24)
 
 /*
- * A new leader's transaction ids begin at least this far beyond the highest id in the log.  So a
- * transaction that only asks for its id needs no log entry, as long as the id is less than this
- * far beyond the id that an earlier entry of the same session has carried.
+ * A new leader's transaction ids begin at least this far beyond the highest id in the log.  So each
+ * committed entry reserves that many ids for its leader.
  */
 #define ELECTION_GAP		1000
 
 /*
- * The highest "next transaction id" (RAFT_SEGMENT_NEXT_XID) that a committed entry of this session
- * has carried; 0 if none.
- */
-static uint64 sent = 0;
-
-/*
- * The "next transaction id" that raft_xids_encode() has put into the current transaction's entry;
- * 0 if it has not been called.
- */
-static uint64 encoded = 0;
-
-/*
  * True if the current transaction has asked for its id, as by pg_current_xact_id(), on the leader
- * and in a session whose writes are replicated.  It may then need a log entry even if it changes
- * nothing; see raft_xids_need_entry().
+ * and in a session whose writes are replicated.  It then needs a log entry even if it changes
+ * nothing.
  */
 static bool is_requested = false;
 
+/* That id, if the database has SQL version 1.1; else 0. */
+static uint64 shown = 0;
+
 /*
- * A copy in shared memory of the two columns of raft.applied that determine the transaction ids
- * that SQL sees.  A new leader makes it in raft_xids_take_over(), and uses it throughout its term.
+ * What a leader keeps in shared memory about the transaction ids that SQL sees.  It is set up by
+ * raft_xids_take_over(), and used throughout the term.
  */
 struct RaftXids
 {
 	/*
-	 * The term for which "epochs" and "floor" are valid, or 0.  It is written after these fields.
+	 * The term for which the other fields are valid, or 0.  It is written after them.
 	 */
 	pg_atomic_uint64 term;
 
@@ -92,6 +85,10 @@ struct RaftXids
 	 * committed.
 	 */
 	pg_atomic_uint64 floor;
+
+	pg_atomic_uint64 first;		/* the first id of this term */
+	pg_atomic_uint64 reserved;	/* no later leader gives out an id below this one */
+	pg_atomic_uint64 awaited;	/* the horizon that passes all ended ids that SQL has asked for */
 };
 
 /* Initializes a group's RaftXids in shared memory. */
@@ -103,6 +100,9 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&xids->term, 0);
 	pg_atomic_init_u64(&xids->epochs, 0);
 	pg_atomic_init_u64(&xids->floor, 0);
+	pg_atomic_init_u64(&xids->first, 0);
+	pg_atomic_init_u64(&xids->reserved, 0);
+	pg_atomic_init_u64(&xids->awaited, 0);
 }
 
 /*
@@ -179,20 +179,81 @@ raft_xids_set_requested(void)
 }
 
 bool
-raft_xids_need_entry(void)
+raft_xids_are_requested(void)
 {
-	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
+	return is_requested && TransactionIdIsValid(GetTopTransactionIdIfAny());
+}
 
-	return is_requested && xid != 0 &&
-		raft_crosses(ELECTION_GAP, xid + raft_xids_offset(NULL) >= sent + ELECTION_GAP);
+uint64
+raft_xids_own_id(void)
+{
+	RaftGroup  *group = raft_group_require_data("COMMIT");
+
+	return U64FromFullTransactionId(GetTopFullTransactionId()) +
+		(pg_atomic_read_u64(&group->xids->epochs) << 32);
+}
+
+/* Raises a shared value to at least "least". */
+static void
+advance(pg_atomic_uint64 *value, uint64 least)
+{
+	uint64		old = pg_atomic_read_u64(value);
+
+	while (old < least && !pg_atomic_compare_exchange_u64(value, &old, least))
+		continue;
+}
+
+void
+raft_xids_show(uint64 id)
+{
+	RaftGroup  *group;
+
+	if (!is_requested || shown != 0 || !raft_xids_are_named())
+		return;
+	group = raft_group_require();
+	if (raft_crosses(ELECTION_GAP, id >= pg_atomic_read_u64(&group->xids->reserved)))
+	{
+		StringInfo	entry = makeStringInfo();
+
+		raft_xid_segment_append(entry, RAFT_XID_SHOWN | RAFT_XID_UNDECIDED, id, 0);
+		(void) raft_propose_committed(group, RAFT_ENTRY_XID, entry->data, entry->len);
+		advance(&group->xids->reserved, id + ELECTION_GAP);
+	}
+	shown = id;
+}
+
+bool
+raft_xids_may_be_shown(uint64 id, const RaftApplied *applied)
+{
+	return id < applied->next_xid + ELECTION_GAP;
+}
+
+bool
+raft_xids_is_of_this_term(RaftGroup *group, uint64 id)
+{
+	return raft_xids_are_ready(group) && id >= pg_atomic_read_u64(&group->xids->first);
+}
+
+uint64
+raft_xids_awaited(RaftGroup *group)
+{
+	return raft_xids_are_ready(group) ? pg_atomic_read_u64(&group->xids->awaited) : 0;
 }
 
 void
 raft_xids_end(bool has_committed)
 {
-	if (has_committed)
-		sent = Max(sent, encoded);
-	encoded = 0;
+	RaftGroup  *group = shown == 0 ? NULL : raft_group_find_unlocked(MyDatabaseId);
+
+	if (raft_xids_are_ready(group))
+	{
+		advance(&group->xids->awaited, shown + 1);
+		if (has_committed)
+			advance(&group->xids->reserved, shown + ELECTION_GAP);
+		else
+			raft_group_wake(group, RAFT_WORKER_APPLIER);	/* a commit wakes it anyway */
+	}
+	shown = 0;
 	is_requested = false;
 }
 
@@ -207,9 +268,9 @@ raft_xids_encode(RaftGroup *group, StringInfo out)
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_NEXT_XID);
 
 	(void) GetTopTransactionId();
-	encoded = next_visible_id(pg_atomic_read_u64(&group->xids->epochs));
-	pq_sendint64(out, encoded);
+	pq_sendint64(out, next_visible_id(pg_atomic_read_u64(&group->xids->epochs)));
 	raft_segment_end(out, begin);
+	raft_xid_segment_encode(out, true);
 }
 
 uint64
@@ -250,6 +311,19 @@ void
 raft_xids_follow(uint64 next)
 {
 	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, raft_threshold(FOLLOW_DISTANCE));
+}
+
+void
+raft_xids_reach(uint64 id)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	if (next_visible_id(0) >= id)
+		return;
+	StartTransactionCommand();
+	(void) consume_up_to(id, raft_xids_offset(NULL) >> 32, 1);
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
 }
 
 /*
@@ -307,6 +381,10 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 	raft_assert(next_visible_id(applied.xid_epochs) > applied.next_xid);
 	pg_atomic_write_u64(&group->xids->epochs, applied.xid_epochs);
 	pg_atomic_write_u64(&group->xids->floor, applied.next_xid);
+	pg_atomic_write_u64(&group->xids->first, next_visible_id(applied.xid_epochs));
+	pg_atomic_write_u64(&group->xids->reserved, 0);
+	pg_atomic_write_u64(&group->xids->awaited,
+						applied.xids_complete == 0 ? 0 : applied.next_xid + ELECTION_GAP);
 	pg_write_barrier();
 	pg_atomic_write_u64(&group->xids->term, term);
 }

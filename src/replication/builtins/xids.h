@@ -21,31 +21,43 @@ extern const RaftGroupPart raft_xids_part;
 /*
  * Appends a RAFT_SEGMENT_NEXT_XID to the entry of the current transaction.  It holds the id that
  * pg_current_xact_id() would return for the leader's next transaction, so that later leaders can
- * continue beyond it.
+ * continue beyond it.  Then appends its RAFT_SEGMENT_XID.
  */
 extern void raft_xids_encode(RaftGroup *group, StringInfo out);
 
+/* Returns the visible id of the current transaction, which writes on the leader. */
+extern uint64 raft_xids_own_id(void);
+
 /*
- * Records for raft_xids_need_entry() that the current transaction has asked for its id, as by
- * pg_current_xact_id().  Does nothing unless the database and the session's writes are replicated,
- * and raft_xids_take_over() has prepared this node to lead in the current term.
+ * Records that the current transaction has asked for its id, as by pg_current_xact_id().  Does
+ * nothing unless the database and the session's writes are replicated, and raft_xids_take_over()
+ * has prepared this node to lead in the current term.
  */
 extern void raft_xids_set_requested(void);
 
 /*
- * Returns true if the current transaction needs a log entry even if it changes nothing.  That is
- * so if it has an xid and has asked for it (raft_xids_set_requested()), so that the client may
- * keep the id outside the database, and no earlier entry of this session guarantees that later
- * leaders will continue beyond that id.
+ * Returns true if the current transaction has an xid, and has asked for it.  It then needs a log
+ * entry even if it changes nothing, so that all nodes know of its commit.
  */
-extern bool raft_xids_need_entry(void);
+extern bool raft_xids_are_requested(void);
 
 /*
- * Call this at the end of each transaction.  If it has committed, remembers the next transaction
- * id that its entry carried, for raft_xids_need_entry().  In any case, forgets whether it asked
- * for its id.
+ * Call this after raft_xids_set_requested(), before SQL gets the id.  If a later leader could give
+ * the same id to another transaction, first commits an entry that prevents that.
  */
+extern void raft_xids_show(uint64 id);
+
+/* Call this at the end of each transaction.  "has_committed" says that its entry has. */
 extern void raft_xids_end(bool has_committed);
+
+/* Returns true if the entries that this node has applied allow a leader to show this id. */
+extern bool raft_xids_may_be_shown(uint64 id, const RaftApplied *applied);
+
+/* Returns true if this node has led in the current term since before this id.  Allows NULL. */
+extern bool raft_xids_is_of_this_term(RaftGroup *group, uint64 id);
+
+/* Returns the horizon that the followers' readers are waiting for, or 0 unless this node leads. */
+extern uint64 raft_xids_awaited(RaftGroup *group);
 
 /*
  * Returns the leader's next transaction id from a RAFT_SEGMENT_NEXT_XID.  Raises ERROR XX001 if
@@ -66,6 +78,12 @@ extern uint64 raft_xids_bound(const RaftApplied *applied);
  * calls this within a transaction.
  */
 extern void raft_xids_follow(uint64 next);
+
+/*
+ * Uses up xids so that this server's next transaction has at least this visible id, unless that is
+ * as far away as raft_xids_follow() refuses.  Call this outside a transaction.
+ */
+extern void raft_xids_reach(uint64 id);
 
 /*
  * Prepares this node to lead in a term, by making sure that pg_current_xact_id() returns higher

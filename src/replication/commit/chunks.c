@@ -18,6 +18,7 @@
 #include "replication/commit/chunks.h"
 
 #include "miscadmin.h"
+#include "replication/builtins/xid_segment.h"
 #include "replication/commit/fence.h"
 #include "replication/commit/request.h"
 #include "replication/order/order_shmem.h"
@@ -373,6 +374,7 @@ raft_chunks_finish(void)
 	raft_chunk_encode(end, sender->next);
 	resetStringInfo(data);
 	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) end, RAFT_CHUNK_HEAD);
+	raft_xid_segment_encode(data, true);	/* for those who do not read the chunks */
 }
 
 void

@@ -63,13 +63,13 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 		is_locked = raft_sequence_use_encode(group, &stream->data, raft_catalog_changes() != NULL);
 	}
 	raft_repeated_encode(&stream->data);
-	if (raft_chunks_size() == 0 && !raft_xids_need_entry() && !raft_xact_request_exists())
+	if (raft_chunks_size() == 0 && !raft_xids_are_requested() && !raft_xact_request_exists())
 		return NULL;
 	if (group == NULL)
 		group = raft_group_require_data("COMMIT");
 	if (!is_locked)
 		raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
-	if (raft_chunks_size() > 0 || raft_xids_need_entry())
+	if (raft_chunks_size() > 0 || raft_xids_are_requested())
 		raft_xids_encode(group, &stream->data);
 	if ((raft_keeps_events() || track_commit_timestamp) && raft_origin_is_set() && raft_chunks_size() > 0)
 		raft_subscription_hooks->encode_origin(&stream->data);

@@ -212,34 +212,46 @@ raft_fence_await(RaftGroup *group)
 		refuse_old();
 }
 
-/*
- * Raises an ERROR for a call of a built-in function that would return transaction ids from before
- * this node's election, which could be lower than ids that earlier leaders have returned.
- *
- * That can happen in two ways.  First, while the planner replaces the calls of those functions
- * (builtins/builtin_functions.c), a call of the original comes from an outdated plan.  Second, a
- * function may return an MVCC snapshot from before the election, whose xmax is below the ids of
- * earlier leaders.
- */
-void
-raft_fence_before_call(Oid function)
+/* Returns the group if its node leads, and this session's writes go through it; else NULL. */
+static RaftGroup *
+leading_group(void)
 {
 	RaftGroup  *group;
+
+	return raft_is_replicating_session() &&
+		(group = raft_group_find_unlocked(MyDatabaseId)) != NULL &&
+		raft_group_role(group) == RAFT_LEADER && raft_replicates_database() ? group : NULL;
+}
+
+void
+raft_fence_before_ids(bool is_snapshot)
+{
+	RaftGroup  *group = leading_group();
 	uint64		floor;
 	uint64		offset;
 
-	if ((!raft_returns_xid(function) && !raft_returns_snapshot(function)) || raft_is_worker() ||
-		raft_writes_are_local() || (group = raft_group_find_unlocked(MyDatabaseId)) == NULL ||
-		raft_group_role(group) != RAFT_LEADER || !raft_replicates_database())
+	if (group == NULL)
 		return;
 	if (!raft_xids_are_ready(group))
 		raft_fence_await(group);
-	raft_xids_set_requested();
-	AcceptInvalidationMessages();
 	offset = raft_xids_offset(&floor);
-	if (raft_xid_functions_are_replaced() ||
-		(raft_returns_snapshot(function) && ActiveSnapshotSet() &&
-		 raft_full_xid(GetActiveSnapshot()->xmax) + offset < floor))
+	if (is_snapshot && ActiveSnapshotSet() &&
+		raft_full_xid(GetActiveSnapshot()->xmax) + offset < floor)
+		refuse_old();
+}
+
+void
+raft_fence_before_call(Oid function)
+{
+	if ((!raft_returns_xid(function) && !raft_returns_snapshot(function)) ||
+		leading_group() == NULL)
+		return;
+	raft_fence_before_ids(raft_returns_snapshot(function));
+	raft_xids_set_requested();
+
+	/* While the planner replaces such calls, this one comes from an outdated plan. */
+	AcceptInvalidationMessages();
+	if (raft_xid_functions_are_replaced())
 		refuse_old();
 }
 

@@ -27,11 +27,16 @@ extern bool raft_fence_holds_writers(RaftGroup *group);
 extern void raft_fence_await(RaftGroup *group);
 
 /*
- * Checks a call of a built-in function that returns transaction ids, such as pg_current_xact_id();
- * called for every OAT_FUNCTION_EXECUTE event. On a new leader, waits until this node's ids are
- * beyond those of earlier leaders. Raises ERROR 40001 if the statement's plan or MVCC snapshot
- * predates the election, and so could yield lower ids. Does nothing on a follower, in raft_pg's
- * workers, or for local writes.
+ * Call this before SQL gets the transaction's id or, with "is_snapshot", the active MVCC snapshot.
+ * On a new leader, waits until this node's ids are beyond those of earlier leaders.  Raises ERROR
+ * 40001 if that snapshot predates the election, and so has lower ids.  Does nothing on a follower,
+ * in raft_pg's workers, or for local writes.
+ */
+extern void raft_fence_before_ids(bool is_snapshot);
+
+/*
+ * Does the same for PostgreSQL's own pg_current_xact_id() and its relatives, which SQL version 1.0
+ * mostly uses; called for every OAT_FUNCTION_EXECUTE event.  Also refuses an outdated plan.
  */
 extern void raft_fence_before_call(Oid function);
 

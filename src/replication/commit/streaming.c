@@ -23,6 +23,7 @@
  */
 #include "replication/commit/streaming.h"
 
+#include "replication/builtins/xid_segment.h"
 #include "replication/catalog/steps.h"
 #include "replication/commit/chunks.h"
 #include "replication/ddl/ddl_statements.h"
@@ -216,6 +217,8 @@ send_portion(Relation table, RaftTableWrites *writes)
 		return;
 	innermost = raft_capture_innermost_xid();
 	is_encoding = true;
+	if (raft_chunks_size() == 0)
+		raft_xid_segment_encode(&raft_chunks_stream()->data, false);	/* for parallel appliers */
 	if (send_definitions())
 		send_rows(table, writes);
 	is_encoding = false;

@@ -10,6 +10,8 @@
 
 #include "server/group/group.h"
 #include "access/htup.h"
+#include "lib/stringinfo.h"
+#include "utils/snapshot.h"
 
 struct RaftBatch;
 struct RaftBatchRun;
@@ -90,6 +92,13 @@ typedef struct RaftInDoubtHooks
 	 * replicated or not.
 	 */
 	void		(*roll_back_all) (void);
+
+	/*
+	 * Appends to an array of uint64 the ids, as SQL sees them, of the transactions that are
+	 * prepared according to an MVCC snapshot, and of their subtransactions.  Needs SQL version
+	 * 1.1.
+	 */
+	void		(*add_ids) (Snapshot snapshot, StringInfo ids);
 } RaftInDoubtHooks;
 
 extern const RaftTwoPhaseHooks *raft_twophase_hooks;

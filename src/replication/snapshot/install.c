@@ -485,9 +485,11 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	bool		is_repair = request->least == 0;	/* requested by raft_repair()? */
 	List	   *roles;
 	RaftGroupInstalled *description;
+	RaftSeenXids seen = {.has_gap = true};
 
 	raft_assert(!group->is_witness);
 	raft_twophase_hooks->before_install(group);
+	seen.horizon = raft_source_reach_xids();
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
@@ -521,6 +523,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
+	state->applied.seen = &seen;
 	raft_applied_store(stored, &state->applied);
 	raft_autostart_note_empty(false);
 	raft_configuration_store(&state->configuration);

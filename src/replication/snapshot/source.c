@@ -11,6 +11,7 @@
 #include "replication/snapshot/source.h"
 
 #include "libpq/crypt.h"
+#include "replication/builtins/xids.h"
 #include "replication/order/applied_index.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
@@ -42,6 +43,12 @@ await_offer(RaftGroup *group, RaftIndex applied)
 					 raft_snapshot_timeout_ms / 2);
 	PQclear(raft_remote_query(query));
 }
+
+/*
+ * A transaction cannot get a higher xid once it has begun, so we must choose ours before the source
+ * takes its snapshot.  We allow for this many transactions of the leader in between.
+ */
+#define XID_MARGIN		20000
 
 /*
  * The columns that describe an entry of the source's log.  parse_base() expects them at the
@@ -149,6 +156,21 @@ check_same_definitions(const RaftGroupMember *source)
 				 errdetail("This node has not applied the same DDL."),
 				 errhint("Take the snapshot from a member with this major version.  A member gets a newer one by pg_upgrade.")));
 	PQclear(row);
+}
+
+uint64
+raft_source_reach_xids(void)
+{
+	/* SQL version 1.0 has no such column. */
+	PGresult   *row = raft_remote_query("SELECT next_xid, coalesce(pg_catalog.to_jsonb(a) OPERATOR"
+										"(pg_catalog.->>) 'xid_horizon', '0')"
+										" FROM " RAFT_SCHEMA ".applied a");
+	uint64		horizon = raft_remote_number(row, 0, 1);
+
+	if (horizon != 0)
+		raft_xids_reach(raft_remote_number(row, 0, 0) + XID_MARGIN);
+	PQclear(row);
+	return horizon;
 }
 
 RaftSourceState *

@@ -31,6 +31,12 @@ typedef struct RaftSourceState
 } RaftSourceState;
 
 /*
+ * Uses up xids, so that the rows of the coming snapshot get an xmin beyond their transactions' ids on
+ * the leader.  Returns the source's horizon of transaction ids, or 0.  Call this outside a transaction.
+ */
+extern uint64 raft_source_reach_xids(void);
+
+/*
  * Waits until the source has applied the log up to "least", starts a transaction there that keeps
  * seeing the state of that moment, and returns a description of that state.  Raises an error if
  * the source refuses, or has not reached "least" in time.  The catalogs are not copied from another

@@ -23,7 +23,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_REQUEST = 'R',
 
 	/*
-	 * The first and the last segment of PREPARE TRANSACTION, and the only one of COMMIT PREPARED
+	 * The first and the last segment of PREPARE TRANSACTION, and the first one of COMMIT PREPARED
 	 * or ROLLBACK PREPARED (twophase/entries.c).
 	 */
 	RAFT_SEGMENT_PREPARE = 'Q',
@@ -47,6 +47,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_LOGICAL = 'M', /* a message or a TRUNCATE record for logical decoding (events.c) */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
+	RAFT_SEGMENT_XID = 'I',		/* the transaction's own ids: see xid_segment.c */
 
 	/*
 	 * With wal_level = logical or track_commit_timestamp: the transaction's replication origin
@@ -102,7 +103,7 @@ typedef enum RaftSegmentType
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
 	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
 	 (type) == RAFT_SEGMENT_ORIGIN || (type) == RAFT_SEGMENT_PADDING || \
-	 (type) == RAFT_SEGMENT_OLD_TABLES)
+	 (type) == RAFT_SEGMENT_OLD_TABLES || (type) == RAFT_SEGMENT_XID)
 
 /* Returns true if an entry that begins with such a segment is a step of two-phase commit. */
 #define raft_segment_is_two_phase(type) \

@@ -20,6 +20,7 @@
 #include "access/xact.h"
 #include "port/pg_bitutils.h"
 #include "server/tables/applied.h"
+#include "server/tables/committed_xids.h"
 #include "server/tables/table.h"
 #include "storage/bufmgr.h"
 #include "utils/builtins.h"
@@ -38,7 +39,10 @@ enum
 	APPLIED_AHEAD,
 	APPLIED_NEXT_XID,
 	APPLIED_XID_EPOCHS,
-	APPLIED_OLDEST_CHUNK
+	APPLIED_OLDEST_CHUNK,
+	APPLIED_XID_HORIZON,
+	APPLIED_XIDS_COMPLETE,
+	APPLIED_RECENT_XIDS
 };
 
 /*
@@ -95,6 +99,10 @@ raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 	applied->next_xid = DatumGetUInt64(values[APPLIED_NEXT_XID]);
 	applied->xid_epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
 	applied->oldest_chunk = DatumGetUInt64(values[APPLIED_OLDEST_CHUNK]);
+	applied->xid_horizon = DatumGetUInt64(values[APPLIED_XID_HORIZON]);
+	applied->xids_complete = DatumGetUInt64(values[APPLIED_XIDS_COMPLETE]);
+	applied->recent_xids = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
+	applied->seen = NULL;
 	table_close(relation, AccessShareLock);
 }
 
@@ -126,6 +134,38 @@ check_before(RaftIndex stored, RaftIndex before)
 				 errdetail("The table was modified outside raft_pg.")));
 }
 
+/* Sets a nullable column of raft.applied, in which 0 stands for null. */
+static void
+set_nullable(Datum *values, bool *nulls, int column, Datum value)
+{
+	values[column] = value;
+	nulls[column] = value == (Datum) 0;
+}
+
+/* Changes the columns of the old row of raft.applied by what entries have said of their ids. */
+static void
+store_seen_xids(const RaftSeenXids *seen, Datum *values, bool *nulls)
+{
+	uint64		next = DatumGetUInt64(values[APPLIED_NEXT_XID]);
+	uint64		horizon = Max(DatumGetUInt64(values[APPLIED_XID_HORIZON]), seen->horizon);
+	uint64		complete = DatumGetUInt64(values[APPLIED_XIDS_COMPLETE]);
+	const bytea *recent = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
+
+	/*
+	 * As long as nobody asks for an id in this database, one that we are asked about is probably
+	 * another database's.  So we claim no completeness until then.
+	 */
+	if (complete == 0 && seen->first_shown != 0)
+		complete = Max(seen->first_shown, next);
+	complete = complete == 0 || seen->has_gap ? 0 : Max(complete, seen->unnamed_below);
+	if (seen->committed.len > 0)
+		recent = raft_committed_xids_add(recent, &seen->committed);
+	values[APPLIED_NEXT_XID] = UInt64GetDatum(Max(next, seen->own_next));
+	set_nullable(values, nulls, APPLIED_XID_HORIZON, UInt64GetDatum(horizon));
+	set_nullable(values, nulls, APPLIED_XIDS_COMPLETE, UInt64GetDatum(complete));
+	set_nullable(values, nulls, APPLIED_RECENT_XIDS, PointerGetDatum(recent));
+}
+
 void
 raft_applied_store(RaftIndex before, const RaftApplied *applied)
 {
@@ -141,6 +181,8 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 
 	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
 	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before);
+	store_seen_xids(applied->seen != NULL ? applied->seen :
+					&(RaftSeenXids) {.has_gap = applied->index != before}, values, nulls);
 
 	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
 	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);

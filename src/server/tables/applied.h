@@ -10,8 +10,20 @@
 
 #include "raft_pg.h"
 
+#include "lib/stringinfo.h"
 #include "storage/lockdefs.h"
 #include "utils/snapshot.h"
+
+/* What the entries since the stored index say of transaction ids (builtins/README.md). */
+typedef struct RaftSeenXids
+{
+	StringInfoData committed;	/* array of uint64; not allocated while it is empty */
+	uint64		horizon;
+	uint64		first_shown;	/* the first id that SQL has asked for; 0 = none */
+	uint64		unnamed_below;	/* ids below this one may have committed without being named */
+	uint64		own_next;		/* beyond the ids that this node's sessions have committed */
+	bool		has_gap;		/* were some of those entries not looked at? */
+} RaftSeenXids;
 
 /* The one row of raft.applied. */
 typedef struct RaftApplied
@@ -30,6 +42,13 @@ typedef struct RaftApplied
 								 * so that they exceed next_xid */
 	RaftIndex	oldest_chunk;	/* index of the oldest chunk that entries not yet applied may still
 								 * need; 0 = none */
+
+	/* These are only read.  To change them, raft_applied_store() goes by "seen". */
+	uint64		xid_horizon;	/* all transactions below this id have ended, or are prepared */
+	uint64		xids_complete;	/* all commits from this id on are recorded; 0 = unknown */
+	const bytea *recent_xids;	/* see committed_xids.h */
+
+	const RaftSeenXids *seen;	/* NULL stands for a gap */
 } RaftApplied;
 
 /*

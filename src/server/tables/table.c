@@ -71,8 +71,17 @@ const RaftTable raft_applied_table = {"applied", RAFT_DELETE_NOBODY, COLUMNS(
 	{"ahead", INT8OID, RAFT_NOT_NULL},
 	{"next_xid", INT8OID, RAFT_NOT_NULL},
 	{"xid_epochs", INT8OID, RAFT_NOT_NULL},
-	{"oldest_chunk", INT8OID, RAFT_NOT_NULL}
+	{"oldest_chunk", INT8OID, RAFT_NOT_NULL},
+	{"xid_horizon", INT8OID, RAFT_ADDED},
+	{"xids_complete", INT8OID, RAFT_ADDED},
+	{"recent_xids", BYTEAOID, RAFT_ADDED}
 )};
+
+const RaftTable raft_committed_xids_table = {"committed_xids", RAFT_DELETE_NOBODY, COLUMNS(
+	{"slot", INT4OID, RAFT_NOT_NULL},
+	{"first", INT8OID, RAFT_NOT_NULL},
+	{"bits", BYTEAOID, RAFT_NOT_NULL}
+),.since = 1};
 
 const RaftTable raft_configuration_table = {"configuration", RAFT_DELETE_NOBODY, COLUMNS(
 	{"index", INT8OID, RAFT_NOT_NULL},
@@ -210,7 +219,8 @@ const RaftTable raft_in_doubt_table = {"in_doubt", RAFT_DELETE_NOBODY, COLUMNS(
 	{"flags", INT4OID, RAFT_NOT_NULL},
 	{"padding", INT4OID, RAFT_NOT_NULL},
 	{"locks", BYTEAOID, RAFT_NOT_NULL},
-	{"changes", BYTEAOID, RAFT_NOT_NULL}
+	{"changes", BYTEAOID, RAFT_NOT_NULL},
+	{"xid", BYTEAOID, RAFT_ADDED}
 )};
 
 const RaftTable raft_failover_slots_table = {"failover_slots", RAFT_DELETE_NOBODY, COLUMNS(
@@ -238,6 +248,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_confirmations_table, &raft_origins_table, &raft_failover_slots_table,
 	&raft_roles_table, &raft_skips_table, &raft_indexes_table, &raft_maintenance_table,
 	&raft_settings_table, &raft_databases_table, &raft_in_doubt_table, &raft_leaders_table,
+	&raft_committed_xids_table,
 };
 
 /* The result of own_schema(), or InvalidOid if it must be looked up. */
@@ -265,6 +276,12 @@ own_schema(void)
 	if (!OidIsValid(cached_schema))
 		cached_schema = get_namespace_oid(RAFT_SCHEMA, true);
 	return cached_schema;
+}
+
+bool
+raft_table_exists(const RaftTable *table)
+{
+	return OidIsValid(get_relname_relid(table->name, own_schema()));
 }
 
 const RaftTable *

@@ -74,6 +74,7 @@ typedef struct RaftTable
 
 extern const RaftTable raft_node_table;
 extern const RaftTable raft_applied_table;
+extern const RaftTable raft_committed_xids_table;
 extern const RaftTable raft_configuration_table;
 extern const RaftTable raft_databases_table;
 extern const RaftTable raft_defined_table;
@@ -124,6 +125,9 @@ extern void raft_tables_check(void);
 
 /* Returns the OIDs of those of our tables that this database has, without locking them. */
 extern List *raft_table_oids(void);
+
+/* Returns true if this database has the table.  That is much faster than raft_sql_version(). */
+extern bool raft_table_exists(const RaftTable *table);
 
 /* Returns the definition of the table with this OID, or NULL if it is not one of our tables. */
 extern const RaftTable *raft_table_find(Oid relation);

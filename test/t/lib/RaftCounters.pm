@@ -20,7 +20,12 @@ value, its id and its snapshot.  For each acknowledged row it records
 
   ok <first value> <last value> <transaction id> <xmin> <xmax>
 
-and each of these lines must be beyond the one before.
+and each of these lines must be beyond the one before.  If a commit fails or loses its connection,
+the client asks the next leader's pg_xact_status(), and records
+
+  asked <transaction id> <status>
+
+which must agree with the table.  It asks about the last acknowledged row then, too.
 
 =cut
 
@@ -64,29 +69,55 @@ sub start
 	return $self;
 }
 
-# Returns the numbers to record, or nothing if the row was not acknowledged.
+# Returns the numbers to record, or nothing if the row was not acknowledged.  Adds its id to @$ids.
 sub turn
 {
-	my ($connection) = @_;
+	my ($connection, $ids) = @_;
 	my $fetched = $connection->query($FETCH);
 
 	return if $fetched->{lost} || $fetched->{error} || $connection->query($USE_IDS)->{lost};
 	my ($first, $last) = @{ $fetched->{rows}[0] };
 	my $stored = $connection->query(
-		"INSERT INTO tickets VALUES ($last)
+		"BEGIN; INSERT INTO tickets VALUES ($last)
 			RETURNING xact, pg_snapshot_xmin(seen), pg_snapshot_xmax(seen)");
-	return $stored->{committed} ? ($first, $last, @{ $stored->{rows}[0] }) : ();
+	return if $stored->{lost} || $stored->{error};
+
+	push @$ids, $stored->{rows}[0][0];
+	return if !$connection->query('COMMIT')->{committed};
+	@$ids = $ids->[-1];
+	return ($first, $last, @{ $stored->{rows}[0] });
+}
+
+# Records the status of each id.  Returns false, and keeps the id, if that is not decided yet.
+sub ask
+{
+	my ($connection, $ids, $file) = @_;
+
+	while (@$ids)
+	{
+		my $result = $connection->query("SELECT pg_xact_status('$ids->[0]')");
+
+		return 0 if $result->{lost} || $result->{error};
+		my $status = $result->{rows}[0][0] // 'unknown';
+		return 0 if $status eq 'in progress';
+		PostgreSQL::Test::Utils::append_to_file($file, 'asked ' . shift(@$ids) . " $status\n");
+	}
+	return 1;
 }
 
 sub client
 {
 	my ($self, $me, $file, @names) = @_;
 	my ($connection, $turn) = (undef, 0);
+	my @ids;
 
 	while ($self->goes_on)
 	{
+		my $is_new = !$connection;
+
 		$connection //= $self->connect_to($names[ $turn++ % @names ], $me);
-		if (my @numbers = $connection ? turn($connection) : ())
+		my $goes_on = $connection && (!$is_new || ask($connection, \@ids, $file));
+		if (my @numbers = $goes_on ? turn($connection, \@ids) : ())
 		{
 			PostgreSQL::Test::Utils::append_to_file($file, "ok @numbers\n");
 		}
@@ -120,16 +151,40 @@ sub violations
 	return join "\n", @found;
 }
 
-# Waits for two more rows and ends the client.  Returns what has gone back, also between the calls.
+# The lines "asked ..." that the ids of the table's rows contradict; '' = none.
+sub lies
+{
+	my ($stored, @lines) = @_;
+	my %is_stored = map { $_ => 1 } split ' ', $stored;
+
+	return join "\n", map { "pg_xact_status() lies: $_" } grep {
+		my (undef, $id, $status) = split ' ';
+		$status eq ($is_stored{$id} ? 'aborted' : 'committed');
+	} @lines;
+}
+
+# Waits for two more rows and ends the client.  Returns what has gone back, also between the calls,
+# and each wrong status.
 sub check
 {
 	my ($self) = @_;
 	my $cluster = $self->{cluster};
+	my $stored;
 
 	$self->wait_progress(2) or return 'the client does not get on';
-	my @lines = ($cluster->{last_ticket} // (), $self->finish);
+	my @recorded = $self->finish;
+	my @asked    = grep { /^asked/ } @recorded;
+	my @lines    = ($cluster->{last_ticket} // (), grep { /^ok/ } @recorded);
+
 	$cluster->{last_ticket} = $lines[-1];
-	return violations(@lines);
+	note 'pg_xact_status(): ', join ', ', map { (split ' ')[2] } @asked;
+	$cluster->wait_until(
+		'the ids of the tickets',
+		sub {
+			$stored = $cluster->value($cluster->wait_leader,
+				q{SELECT raft_barrier(); SELECT string_agg(xact::text, ' ') FROM tickets});
+		});
+	return violations(@lines) . lies($stored, @asked);
 }
 
 # Proves that the check can fail.
@@ -144,6 +199,9 @@ sub check_the_check
 		violations('ok 1 50 800 790 795', $faults{$_}),
 		qr/^the $_ goes back[^\n]*$/,
 		"the checker finds that the $_ goes back") foreach sort keys %faults;
+	is( lies('7 8', 'asked 7 committed', 'asked 8 aborted', 'asked 9 committed', 'asked 6 aborted'),
+		"pg_xact_status() lies: asked 8 aborted\npg_xact_status() lies: asked 9 committed",
+		'the checker finds a wrong status');
 	return;
 }
 

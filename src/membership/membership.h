@@ -94,8 +94,8 @@ extern char *raft_find_data(void);
 /* Records that this database has just left its group, so that the starter worker does not give it a new node. */
 extern void raft_note_left(void);
 
-/* Creates an empty database on this server. */
-extern void raft_create_database(const char *name);
+/* Creates an empty database on this server.  With "tablespace" NULL, it gets that of template0. */
+extern void raft_create_database(const char *name, const char *tablespace);
 
 /* Creates the extension in the current database, for the starter worker. */
 extern void raft_create_extension(void);

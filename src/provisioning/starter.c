@@ -266,7 +266,7 @@ attempt_next_step(const char *database, bool *has_advanced)
 	raft_shared->starter_is_done = raft_node_name[0] == '\0' || !raft_database_is_listed(database) ||
 		(oid == MyDatabaseId && is_settled(&has_node));
 	if (!raft_shared->starter_is_done && !OidIsValid(oid))
-		raft_create_database(database);
+		raft_create_database(database, NULL);
 	raft_shared->empty_database = raft_shared->starter_is_done || raft_database_awaits_adoption(oid) ?
 		InvalidOid : get_database_oid(database, true);
 	pg_write_barrier();

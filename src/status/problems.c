@@ -174,7 +174,7 @@ static const RaftProblem problems[] = {
 	},
 	{
 		"tablespace", "warning", "concepts/limits.md#local-by-nature",
-		"Create the tablespace on that server."
+		"Create the tablespace on that server. If a database uses it, then call raft_repair() there."
 	},
 	{
 		"template", "warning", "concepts/databases.md#exceptions",

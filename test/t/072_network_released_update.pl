@@ -138,6 +138,12 @@ is(everywhere($is_guarded, 'app'), 'f',
 my $n_settings = 'SELECT count(*) FROM pg_db_role_setting WHERE setdatabase = 0 AND setrole = 0';
 
 is(everywhere($n_settings, 'app'), 0, 'until the update, no server stores the fallback settings');
+
+my $grant     = 'GRANT CREATE ON TABLESPACE pg_default TO PUBLIC';
+my $has_grant = q{SELECT spcacl IS NOT NULL FROM pg_tablespace WHERE spcname = 'pg_default'};
+
+$cluster->client('a', dbname => $_)->run($grant) foreach @databases;
+is(everywhere($has_grant, @databases), 'f, t', "until the update, a tablespace's privileges are local");
 $cluster->client($_)->run('ANALYZE raft.peers') foreach @servers;
 is(everywhere($shows_secret, 'app'), 't', "until the update, pg_stats has the members' secret");
 is($cluster->outcome('a', $update, dbname => $_), 'ok', "the leader updates the database $_")
@@ -150,6 +156,8 @@ is(everywhere($is_guarded, 'app'),
 	't', 'after the update, each server checks the room for lo_put()');
 is(everywhere($n_settings, 'app'), 1, 'after the update, each server has the fallback settings');
 is(everywhere($shows_secret, 'app'), 'f', "the update takes the members' secret out of pg_stats");
+$cluster->client('a')->run($grant);
+is(everywhere($has_grant, 'postgres'), 't', 'after the update, a GRANT reaches all tablespaces');
 $cluster->lead('b');
 ok(commits(), 'the updated group commits under another leader');
 

@@ -6,6 +6,7 @@ use warnings;
 
 use File::Basename qw(dirname);
 use RaftDatabases;
+use RaftDirectory;
 use Test::More;
 
 plan skip_all => 'the last release needs a clone with the whole history' if !$ENV{RELEASED_BIN};
@@ -13,7 +14,7 @@ plan skip_all => 'the last release needs a clone with the whole history' if !$EN
 my $cluster = RaftDatabases->new(
 	database => 'postgres',
 
-	# A tablespace that one server does not have makes its snapshots fail.
+	# A tablespace without its directory makes a server's snapshots fail.
 	settings => { allow_in_place_tablespaces => 'on' });
 my %install = (old => dirname($ENV{RELEASED_BIN}), new => undef);
 my %asker   = (old => 'a', new => 'b');
@@ -57,6 +58,8 @@ foreach my $library (qw(old new))
 	both_say(q{SELECT state FROM raft_cluster WHERE node = 'c' AND reason ~ 'not created role'},
 		'waiting', "a server with the $library one has no role yet");
 
+	$cluster->locally('c', q{CREATE TABLESPACE fast LOCATION ''});
+	RaftDirectory::unmount_tablespace($cluster->node('c'));
 	$cluster->node('c')->safe_psql('postgres', 'ALTER SYSTEM RESET raft_pg.members');
 	$cluster->node('c')->reload;
 	both_say(q{SELECT node FROM raft_check() WHERE problem = 'failed snapshot'},

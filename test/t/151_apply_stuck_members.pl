@@ -5,6 +5,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDirectory;
 use RaftManual;
 use RaftShorthand qw(run error set);
 use Test::More;
@@ -142,14 +143,15 @@ comes_true(
 	"the leader's warning ends when members can take over again");
 
 my $tablespace = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
-run($_, $tablespace) foreach $leader, $two;
+run($_, $tablespace) foreach $cluster->names;
+my $mount = RaftDirectory::unmount_tablespace($cluster->node($one));
 run($leader, 'CREATE TABLE late () TABLESPACE late');
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
 like(
 	error($one, 'SELECT raft_repair()'),
-	qr/tablespace "late"/,
+	qr/pg_tblspc/,
 	'raft_repair() runs between automatic repairs, and says why it fails');
-run($one, $tablespace);
+$mount->();
 ok($cluster->catch_up, 'a node catches up once the cause of its failed repairs is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN

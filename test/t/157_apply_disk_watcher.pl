@@ -153,11 +153,8 @@ $leader = $cluster->wait_leader;
 
 end_unless_extra();
 
-foreach my $name ($cluster->names)
-{
-	$cluster->execute($name, $_)
-	  foreach q{CREATE TABLESPACE roomy LOCATION ''}, 'GRANT CREATE ON TABLESPACE roomy TO owner';
-}
+$cluster->execute($_, q{CREATE TABLESPACE roomy LOCATION ''}) foreach $cluster->names;
+$cluster->on_leader('GRANT CREATE ON TABLESPACE roomy TO owner');
 
 # These values do not shrink in an index, which gets 50 MB.
 owner(

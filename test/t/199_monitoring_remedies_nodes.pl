@@ -7,6 +7,7 @@ use warnings;
 use Errno qw(ENOSPC);
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftDirectory;
 use RaftInjection;
 use RaftPlants qw(sql stop start_empty $founds $revives);
 use RaftPreload;
@@ -20,7 +21,7 @@ my $cluster = RaftDatabases->new(
 		'raft_pg.max_apply_delay'    => -1,
 		'raft_pg.repair_delay'       => -1 });
 my @all = $cluster->names;
-my ($injection, $session);
+my ($injection, $session, $mount);
 
 sub file { return $cluster->node($_[0])->data_dir . "/$_[1]"; }
 
@@ -48,6 +49,19 @@ sub with_disk
 {
 	add_disk(@all);
 	return $cluster->define('CREATE TABLE stored (id int) TABLESPACE fast');
+}
+
+# Empties a server.  An invalid list keeps it from joining until its tablespace has lost its disk.
+sub replace_without_disk
+{
+	my ($name) = @_;
+	my $node = $cluster->node($name);
+
+	start_empty($name, sub { $node->append_conf('postgresql.auto.conf', q{raft_pg.members = 'b=x'}) });
+	add_disk($name);
+	$mount = RaftDirectory::unmount_tablespace($node);
+	sql($name, postgres => 'ALTER SYSTEM RESET raft_pg.members');
+	return $node->reload;
 }
 
 sub without_disk
@@ -152,12 +166,12 @@ my @plants = (
 		follow => sub { $injection->clear('snapshot_rows'); $session->answer },
 		clean  => sub { $cluster->start_again('c') } },
 	{   problem => 'failed snapshot',
-		plant   => sub { with_disk(); start_empty('c') },
-		shows   => 'app c failed snapshot; c tablespace fast',
-		detail  => qr/tablespace "fast"/,
+		plant   => sub { with_disk(); replace_without_disk('c') },
+		shows   => 'app c failed snapshot',
+		detail  => qr/pg_tblspc/,
 		never   => $founds,
 		remedy  => 'Remove the cause that the detail names. The node tries again by itself.',
-		follow  => sub { add_disk($_[0]{node}) },
+		follow  => sub { $mount->() },
 		clean   => sub { $cluster->settle; $cluster->catch_up; without_disk() } },
 	{   problem => 'too few voters',
 		plant   => sub {

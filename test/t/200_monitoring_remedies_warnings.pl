@@ -262,7 +262,7 @@ my @plants = (
 	{   problem => 'tablespace',
 		plant   => sub { sql(a => postgres => q{CREATE TABLESPACE fast LOCATION ''}) },
 		shows   => 'b tablespace fast; c tablespace fast',
-		remedy  => 'Create the tablespace on that server.',
+		remedy  => 'Create the tablespace on that server. If a database uses it, then call raft_repair() there.',
 		follow  =>
 		  sub { sql($_, postgres => "CREATE TABLESPACE $_[0]{object} LOCATION ''") foreach qw(b c) }
 	},

@@ -71,7 +71,7 @@ follow(map { "CREATE TABLESPACE $_ LOCATION ''" } qw(spare fast));
 lead(
 	q{CREATE TABLESPACE fast LOCATION ''},
 	q{CREATE ROLE ann; CREATE ROLE bob; GRANT CREATE ON SCHEMA public TO ann;
-	CREATE TABLE gate (); CREATE EXTENSION amcheck;
+	GRANT CREATE ON TABLESPACE fast TO ann; CREATE TABLE gate (); CREATE EXTENSION amcheck;
 	CREATE FUNCTION noise(n int) RETURNS text
 		RETURN (SELECT string_agg(md5(i::text), '') FROM generate_series(1, n / 32) i);
 	CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'});
@@ -82,11 +82,8 @@ lead(
 	q{CREATE TABLE item (id int PRIMARY KEY, n int, code varchar(5) UNIQUE);
 	INSERT INTO item SELECT i, i, i FROM generate_series(1, 1000) i});
 my $logged = logged();
-lead(
-	'CREATE DATABASE other',
-	q{COMMENT ON TABLESPACE fast IS 'local'},
-	'GRANT CREATE ON TABLESPACE fast TO ann');
-is(logged(), $logged, 'other databases and tablespaces make no entry');
+lead('CREATE DATABASE other', q{COMMENT ON TABLESPACE fast IS 'local'});
+is(logged(), $logged, 'other databases and comments on tablespaces make no entry');
 lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM postgres');
 cmp_ok(logged() - $logged, '<', 100, 'new files of catalogs send only the request to vacuum them');
 follow('VACUUM FULL pg_class, pg_type, pg_description');

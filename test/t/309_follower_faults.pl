@@ -151,13 +151,6 @@ foreach ($ENV{RAFT_LONG} ? @differences : @differences[ 0, 2, 4 ])
 	same('a snapshot repairs a follower whose catalogs differ');
 }
 
-$cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE late LOCATION ''})
-  foreach $cluster->others($follower);
-run('CREATE TABLE late () TABLESPACE late');
-stops('42704', 'a follower stops if it does not have a tablespace');
-on_follower(q{CREATE TABLESPACE late LOCATION ''});
-same('a follower continues when the tablespace that it does not have is created');
-
 like(
 	($cluster->node($_)->psql('postgres', 'SET raft_pg.local_writes = on; CREATE TABLE own ()'))[2],
 	qr/ERROR.*(local_writes|only this node)/s,

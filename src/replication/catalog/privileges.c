@@ -318,6 +318,8 @@ raft_shdepend_apply_deletions(StringInfo in)
 	uint32		n_wanted;
 	uint32		n_deleted = 0;
 	HTAB	   *deletions;
+	uint64		tablespace_key = deletion_key(SHARED_DEPENDENCY_TABLESPACE, InvalidOid);
+	Deletion   *on_tablespace;
 
 	object.classId = raft_receive_uint32(in);
 	object.objectId = raft_receive_uint32(in);
@@ -335,7 +337,10 @@ raft_shdepend_apply_deletions(StringInfo in)
 		CatalogTupleDelete(catalog, &tuple->t_self);
 		n_deleted++;
 	}
-	if (n_deleted < n_wanted)
+
+	/* A node that uses its default tablespace instead of the leader's has no row for that. */
+	on_tablespace = hash_search(deletions, &tablespace_key, HASH_FIND, NULL);
+	if (n_deleted + (on_tablespace != NULL ? Max(on_tablespace->n, 0) : 0) < n_wanted)
 		raft_catalog_report_difference("pg_shdepend",
 									   psprintf("A row for the object with OID %u is missing.", object.objectId));
 	table_close(catalog, NoLock);

@@ -367,6 +367,8 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 		has_storage ? form->relfilenode : InvalidOid;
 	form->relfilenode = InvalidOid;
 	form->reltuples = -1;
+	if (IsCatalogRelationOid(form->oid))	/* it stays even if pg_global has another name here */
+		form->reltablespace = RAFT_FORM(pg_class, old)->reltablespace;
 	if (IsCatalogRelationOid(form->oid) ||
 		(!has_storage && old != NULL && change->old_kind == form->relkind))
 		row = copy_local_columns(row, old);

@@ -237,19 +237,24 @@ raft_rows_receive_header(StringInfo in)
 
 /*
  * Returns this server's OID of the tablespace with the received name, in the form that the catalog
- * stores: pg_class has InvalidOid for the database's default tablespace.  Raises an ERROR if this
- * server has no such tablespace.
+ * stores: pg_class has InvalidOid for the database's default tablespace.  That one also stands in
+ * for a tablespace that this server does not have.
  */
 static Oid
 find_tablespace(const RaftCatalog *catalog, const char *name)
 {
+	static bool has_warned;		/* there can be thousands of such rows */
 	Oid			oid = name[0] == '\0' ? InvalidOid : get_tablespace_oid(name, true);
 
-	if (name[0] != '\0' && !OidIsValid(oid))
-		ereport(ERROR,
+	if (name[0] != '\0' && !OidIsValid(oid) && !has_warned)
+	{
+		has_warned = true;
+		ereport(WARNING,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("tablespace \"%s\" does not exist", name),
-				 errhint("Create it on this server.  This node then continues by itself.")));
+				 errmsg("tablespace \"%s\" does not exist on this server", name),
+				 errdetail("This node uses the database's default tablespace instead."),
+				 errhint("Create the tablespace here, and then call raft_repair().")));
+	}
 	return catalog->oid == RelationRelationId && oid == MyDatabaseTableSpace ? InvalidOid : oid;
 }
 

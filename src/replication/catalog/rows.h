@@ -63,8 +63,8 @@ extern void raft_row_send(StringInfo out, const RaftCatalog *catalog, HeapTuple 
 
 /*
  * Decodes a row that raft_row_send() has appended, into the current memory context.  The roles that the row
- * names must exist.  Raises ERROR XX001 if the bytes are corrupted, and 42704 if the row names a tablespace
- * that this server does not have.
+ * names must exist.  A tablespace that this server does not have becomes InvalidOid.  Raises ERROR
+ * XX001 if the bytes are corrupted.
  */
 extern RaftRow *raft_row_receive(StringInfo in);
 

@@ -18,6 +18,7 @@
 #include "access/table.h"
 #include "access/toast_internals.h"
 #include "access/xact.h"
+#include "catalog/dependency.h"
 #include "catalog/heap.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_collation.h"
@@ -29,6 +30,7 @@
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_rewrite.h"
+#include "catalog/pg_shdepend.h"
 #include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_statistic_ext_data.h"
 #include "catalog/pg_subscription.h"
@@ -106,6 +108,8 @@ struct RaftStore
 								 * cache entries must be invalidated */
 	List	   *retyped;		/* OIDs of the relations in which a column has changed its type;
 								 * statistics with values of their row types must be removed */
+	List	   *placed;			/* OIDs of the relations whose dependency on a tablespace may have
+								 * changed */
 	List	   *functions;		/* OIDs of the functions whose pg_proc rows were deleted; those
 								 * that are not inserted again lose their cumulative statistics */
 	List	   *statistics;		/* OIDs of the statistics objects whose pg_statistic_ext rows were
@@ -186,6 +190,14 @@ remember_oid(RaftStore *store, List **list, Oid oid)
 	MemoryContextSwitchTo(context);
 }
 
+/* Remembers a deleted or inserted row for record_tablespace(), if it is of a relation in one. */
+static void
+note_tablespace(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
+{
+	if (catalog->oid == RelationRelationId && OidIsValid(RAFT_FORM(pg_class, row)->reltablespace))
+		remember_oid(store, &store->placed, RAFT_FORM(pg_class, row)->oid);
+}
+
 /* --- deleting --- */
 
 void
@@ -202,6 +214,7 @@ raft_store_delete(RaftStore *store, const RaftCatalog *catalog, HeapTuple row)
 	 * local columns.
 	 */
 	InvalidateCatalogSnapshot();
+	note_tablespace(store, catalog, row);
 	if (catalog->oid == RelationRelationId)
 		raft_relations_note_deleted(store->relations, row);
 	else if (catalog->oid == ConstraintRelationId)
@@ -461,7 +474,12 @@ raft_store_insert(RaftStore *store, const RaftRow *sent)
 	switch_catalog(store, row.catalog);
 	complete_row(store, &row);
 	row.tuple = compress_to_fit(store->catalog, row.catalog, row.tuple);
-	CatalogTupleInsertWithInfo(store->catalog, row.tuple, store->indexes);
+	note_tablespace(store, row.catalog, row.tuple);
+
+	/* Leave out a dependency on a tablespace that this server does not have. */
+	if (row.catalog->oid != SharedDependRelationId ||
+		OidIsValid(RAFT_FORM(pg_shdepend, row.tuple)->refobjid))
+		CatalogTupleInsertWithInfo(store->catalog, row.tuple, store->indexes);
 	note_inserted(store, &row);
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(store->row_context);
@@ -509,6 +527,31 @@ set_flag(Oid catalog, int cache, Oid oid, Size flag)
 		raft_catalog_update_locked(catalog, row);
 	}
 	heap_freetuple(row);
+}
+
+/*
+ * Makes pg_shdepend agree with the tablespace of a relation that has no file, or was dropped.  The
+ * sender's rows are not enough, since either node may have used its default tablespace instead.
+ */
+static void
+record_tablespace(Oid relation)
+{
+	Oid			tablespace = get_rel_tablespace(relation);
+	char		kind = get_rel_relkind(relation);
+	ObjectAddress object = {RelationRelationId, relation, 0};
+	Relation	catalog;
+
+	if (RELKIND_HAS_STORAGE(kind))
+		return;
+	catalog = table_open(SharedDependRelationId, RowExclusiveLock);
+	foreach_tuple(row, raft_catalog_shared_dependencies(&object))
+	{
+		if (RAFT_FORM(pg_shdepend, row)->deptype == SHARED_DEPENDENCY_TABLESPACE)
+			CatalogTupleDelete(catalog, &row->t_self);
+	}
+	table_close(catalog, NoLock);
+	if (OidIsValid(tablespace))
+		recordDependencyOnTablespace(RelationRelationId, relation, tablespace);
 }
 
 /*
@@ -602,6 +645,10 @@ raft_store_end(RaftStore *store)
 				 offsetof(FormData_pg_database, dathasloginevt));
 	}
 #endif
+	list_sort(store->placed, list_oid_cmp);
+	list_deduplicate_oid(store->placed);
+	foreach_oid(relation, store->placed)
+		record_tablespace(relation);
 	foreach_oid(domain, store->domains)
 		invalidate_domain(domain);
 	foreach_oid(relation, store->retyped)

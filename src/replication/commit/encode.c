@@ -20,6 +20,7 @@
 #include "replication/ddl/ddl_statements.h"
 #include "replication/ddl/libraries.h"
 #include "replication/ddl/role_statements.h"
+#include "replication/ddl/tablespaces.h"
 #include "replication/order/commit_locks.h"
 #include "replication/order/pressure.h"
 #include "replication/origin.h"
@@ -36,7 +37,10 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	bool		is_locked = false;
 
 	if (raft_catalog_changes() != NULL)
+	{
 		raft_libraries_require(raft_catalog_changes());
+		raft_tablespaces_require(raft_catalog_changes());
+	}
 	if (raft_alignment_is_running())
 		raft_alignment_encode(stream);
 	raft_catalog_encode_locks(stream, catalogs);

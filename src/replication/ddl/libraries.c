@@ -21,7 +21,6 @@
 #include "miscadmin.h"
 #include "nodes/value.h"
 #include "server/group/group.h"
-#include "server/group/status.h"
 #include "server/net/ask.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
@@ -265,42 +264,15 @@ refuse_extension(const Need *need, const char *member)
 
 /* --- the other members --- */
 
-/*
- * Raises an ERROR if a member's server does not have a file or library that an extension needs.  "answer"
- * is that member's result of the query from make_query(), whose rows are the positions in "needs" of the
- * unmet requirements.  Does nothing if the member could not be reached, or the query failed.
- */
-static void
-check_answer(const List *needs, const RaftAnswer *answer)
-{
-	int			number;
-
-	if (answer->error != NULL || answer->n_rows == 0)
-		return;
-	number = atoi(raft_answer_text(answer, 0));
-	if (number >= 0 && number < list_length(needs))
-		refuse_extension(list_nth(needs, number), answer->name);
-}
-
 void
 raft_libraries_require(const RaftChanges *changes)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 	List	   *needs = list_needs(new_extensions(changes));
-	const char *query = make_query(needs);
-	RaftGroupMember *members = NULL;
-	RaftAnswer	answers[RAFT_MAX_MEMBERS];
-	int			n_members = group != NULL ? raft_group_get_members(group, &members) : 0;
-	int			n = 0;
+	const RaftAnswer *unmet =
+		group != NULL && needs != NIL ? raft_ask_others(group, make_query(needs)) : NULL;
+	int			number = unmet != NULL ? atoi(raft_answer_text(unmet, 0)) : -1;
 
-	for (int i = 0; i < n_members && needs != NIL; i++)
-	{
-		if (members[i].id != group->node_id && (members[i].flags & RAFT_MEMBER_WITNESS) == 0)
-			answers[n++] = (RaftAnswer) {
-				.name = members[i].name,.conninfo = members[i].conninfo,.query = query};
-	}
-	if (n > 0)
-		raft_ask_members(answers, n, group->node_name, raft_connect_timeout_ms);
-	for (int i = 0; i < n; i++)
-		check_answer(needs, &answers[i]);
+	if (number >= 0 && number < list_length(needs))
+		refuse_extension(list_nth(needs, number), unmet->name);
 }

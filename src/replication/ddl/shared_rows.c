@@ -22,6 +22,7 @@
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_shdescription.h"
 #include "catalog/pg_shseclabel.h"
+#include "catalog/pg_tablespace.h"
 #include "pgstat.h"
 #include "replication/writeset/row_versions.h"
 #include "util/pg_private.h"
@@ -39,6 +40,7 @@ static const struct
 	[RAFT_SHARED_PARAMETERS] = {ParameterAclRelationId, 1, 0},
 	[RAFT_SHARED_COMMENTS] = {SharedDescriptionRelationId, 2, 0},
 	[RAFT_SHARED_LABELS] = {SharedSecLabelRelationId, 2, 0},
+	[RAFT_SHARED_TABLESPACES] = {TableSpaceRelationId, 1, 0},
 	[RAFT_SHARED_DATABASES] = {DatabaseRelationId, 1, 0},
 };
 

@@ -462,8 +462,8 @@ let_members_connect(const Applying *applying)
 /*
  * Applies a list of received records about roles and the database.  First drops and renames roles
  * (only if applying->governs), then creates and updates roles, and then stores the properties of
- * the database, which refer to roles.  Finally makes sure that the members' role still has CONNECT
- * on the database.
+ * the database and of tablespaces, which refer to roles.  Finally makes sure that the members' role
+ * still has CONNECT on the database.
  */
 static void
 apply_records(const Applying *applying, const List *records)
@@ -485,6 +485,11 @@ apply_records(const Applying *applying, const List *records)
 	apply_roles(applying, records);
 	foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_DATABASE))
 		raft_store_database(record);
+	foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_TABLESPACE))
+	{
+		if (applying->governs)
+			raft_store_tablespace(record);
+	}
 	let_members_connect(applying);
 }
 

@@ -142,5 +142,14 @@ raft_role_changes_find(const RaftSharedRows *rows)
 				list_concat_copy(rows->of[RAFT_SHARED_COMMENTS], rows->of[RAFT_SHARED_LABELS]))
 		note_object(&changes, row->key[1], row->key[0]);
 	find_databases(rows, &changes);
+	foreach_ptr(const RaftSharedRow, row, rows->of[RAFT_SHARED_TABLESPACES])
+	{
+		if (!raft_tablespaces_are_replicated())
+			break;
+		changes.tablespaces = lappend_oid(changes.tablespaces, row->key[0]);
+
+		/* This sends the change to the group of the roles, and orders it against one in doubt. */
+		note_object(&changes, AuthIdRelationId, InvalidOid);
+	}
 	return changes;
 }

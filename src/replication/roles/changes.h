@@ -23,6 +23,7 @@ typedef enum RaftSharedCatalog
 	RAFT_SHARED_PARAMETERS,		/* pg_parameter_acl: oid */
 	RAFT_SHARED_COMMENTS,		/* pg_shdescription: objoid, classoid */
 	RAFT_SHARED_LABELS,			/* pg_shseclabel: objoid, classoid */
+	RAFT_SHARED_TABLESPACES,	/* pg_tablespace: oid */
 	RAFT_SHARED_DATABASES		/* pg_database: oid */
 } RaftSharedCatalog;
 
@@ -55,6 +56,8 @@ typedef struct RaftRoleChanges
 								 * ALTER ROLE ALL */
 	List	   *passwords;		/* OIDs of the roles whose password has changed */
 	List	   *databases;		/* OIDs of the databases whose replicated properties have changed */
+	List	   *tablespaces;	/* OIDs of the changed tablespaces; if there are any, "roles" has
+								 * InvalidOid */
 	HTAB	   *differences;	/* at the commit, the result of raft_differences_find(); if NULL,
 								 * roles and databases are sent in full */
 } RaftRoleChanges;

@@ -21,11 +21,14 @@
 #include "catalog/pg_parameter_acl.h"
 #include "catalog/pg_shdescription.h"
 #include "catalog/pg_shseclabel.h"
+#include "catalog/pg_tablespace.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/roles/fallback_settings.h"
 #include "server/instance/database_label.h"
+#include "server/instance/node_label.h"
 #include "server/tables/role_keys.h"
+#include "server/tables/table.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
@@ -51,6 +54,15 @@ raft_database_acl(HeapTuple row)
 
 	return value == (Datum) 0 ? acldefault(OBJECT_DATABASE, RAFT_FORM(pg_database, row)->datdba) :
 		DatumGetAclPCopy(value);
+}
+
+Acl *
+raft_tablespace_acl(HeapTuple row)
+{
+	Datum		value = raft_catalog_value(TableSpaceRelationId, row, Anum_pg_tablespace_spcacl);
+
+	return value != (Datum) 0 ? DatumGetAclPCopy(value) :
+		acldefault(OBJECT_TABLESPACE, RAFT_FORM(pg_tablespace, row)->spcowner);
 }
 
 Acl *
@@ -454,12 +466,10 @@ raft_describe_database_briefly(Oid database, Snapshot snapshot)
 	return record;
 }
 
-RaftRecord *
-raft_describe_database(Oid database, Snapshot snapshot)
+/* Adds the items of an ACL to the record of the database or of a tablespace. */
+static void
+add_acl(RaftRecord *record, const Acl *acl, Snapshot snapshot)
 {
-	RaftRecord *record = raft_describe_database_briefly(database, snapshot);
-	Acl		   *acl = raft_database_acl(raft_catalog_object(DatabaseRelationId, database, snapshot));
-
 	for (int i = 0; i < ACL_NUM(acl); i++)
 	{
 		const AclItem *item = &ACL_DAT(acl)[i];
@@ -468,16 +478,50 @@ raft_describe_database(Oid database, Snapshot snapshot)
 								raft_describe_privilege(raft_role_key(item->ai_grantee, snapshot),
 														raft_role_key(item->ai_grantor, snapshot), item));
 	}
+}
+
+RaftRecord *
+raft_describe_database(Oid database, Snapshot snapshot)
+{
+	RaftRecord *record = raft_describe_database_briefly(database, snapshot);
+	HeapTuple	row = raft_catalog_object(DatabaseRelationId, database, snapshot);
+
+	add_acl(record, raft_database_acl(row), snapshot);
 	add_database_settings(record, database, snapshot);
+	return record;
+}
+
+/* --- tablespaces --- */
+
+bool
+raft_tablespaces_are_replicated(void)
+{
+	Oid			governing = raft_roles_database();
+
+	return governing == MyDatabaseId ? raft_sql_version() > 0 :
+		OidIsValid(governing) && raft_fallback_settings_exist();
+}
+
+RaftRecord *
+raft_describe_tablespace(HeapTuple row, Snapshot snapshot)
+{
+	Form_pg_tablespace form = RAFT_FORM(pg_tablespace, row);
+	RaftRecord *record = raft_record_make(RAFT_RECORD_TABLESPACE,
+										  raft_role_key(form->spcowner, snapshot),
+										  NameStr(form->spcname));
+
+	raft_record_set(record, RAFT_OPTION_NO_ACL,
+					heap_attisnull(row, Anum_pg_tablespace_spcacl, NULL));
+	add_acl(record, raft_tablespace_acl(row), snapshot);
 	return record;
 }
 
 /* --- roles that other records refer to --- */
 
 /*
- * Appends to the list the OIDs of the roles to which the record of a role or of the database
- * refers: as the owner of the database, as a grantor, as a granted role, or as a role with
- * privileges or settings in the database.  Removed parts do not count.  The list can get duplicates
+ * Appends to the list the OIDs of the roles to which the record of a role, of the database or of a
+ * tablespace refers: as the owner, as a grantor, as a granted role, or as a role with
+ * privileges or settings in the object.  Removed parts do not count.  The list can get duplicates
  * and InvalidOid.
  *
  * We add the role whose key is the name in a role's record, too.  If it was renamed only here, other nodes
@@ -486,9 +530,10 @@ raft_describe_database(Oid database, Snapshot snapshot)
 static List *
 add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 {
-	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
+	bool		has_owner =
+		record->kind == RAFT_RECORD_DATABASE || record->kind == RAFT_RECORD_TABLESPACE;
 
-	if (is_database || (record->kind == RAFT_RECORD_ROLE && strcmp(record->name, record->value) != 0))
+	if (has_owner || (record->kind == RAFT_RECORD_ROLE && strcmp(record->name, record->value) != 0))
 		roles = lappend_oid(roles, raft_role_by_key(record->name, snapshot));
 	foreach_ptr(const RaftRecord, part, record->parts)
 	{
@@ -497,8 +542,8 @@ add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
 		if (part->grantor[0] != '\0')
 			roles = lappend_oid(roles, raft_role_by_key(part->grantor, snapshot));
 		if (part->kind == RAFT_RECORD_MEMBERSHIP ||
-			(is_database && (part->kind == RAFT_RECORD_PRIVILEGE ||
-							 part->kind == RAFT_RECORD_SETTING)))
+			(has_owner && (part->kind == RAFT_RECORD_PRIVILEGE ||
+						   part->kind == RAFT_RECORD_SETTING)))
 			roles = lappend_oid(roles, raft_role_by_key(part->name, snapshot));
 	}
 	return roles;

@@ -34,6 +34,16 @@ extern RaftRecord *raft_describe_role(Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_database(Oid database, Snapshot snapshot);
 
 /*
+ * Returns true if the group that governs the roles also replicates the owners and privileges of
+ * tablespaces, which version 1.0 does not.  In another database than that group's, we can only tell
+ * whether any database of this server has been updated.
+ */
+extern bool raft_tablespaces_are_replicated(void);
+
+/* Returns a record of kind RAFT_RECORD_TABLESPACE for this row of pg_tablespace. */
+extern RaftRecord *raft_describe_tablespace(HeapTuple row, Snapshot snapshot);
+
+/*
  * Like raft_describe_role() and raft_describe_database(), but without memberships, privileges and settings,
  * of which there can be any number.
  */
@@ -81,10 +91,11 @@ extern const char *raft_role_key_before(Oid role, CommandId command);
 extern Oid	raft_grantor_of(const RaftRecord *part);
 
 /*
- * These return a copy of the ACL in a row of pg_database or pg_parameter_acl, or the default ACL if
- * that is null.  For a parameter, the row may be NULL.
+ * These return a copy of the ACL in a row of pg_database, pg_tablespace or pg_parameter_acl, or the
+ * default ACL if that is null.  For a parameter, the row may be NULL.
  */
 extern Acl *raft_database_acl(HeapTuple row);
+extern Acl *raft_tablespace_acl(HeapTuple row);
 extern Acl *raft_parameter_acl(HeapTuple row);
 
 /* Returns the row of pg_db_role_setting for a database and a role, or NULL if there is none. */

@@ -20,6 +20,7 @@
 #include "catalog/pg_database.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_subscription.h"
+#include "catalog/pg_tablespace.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/differences.h"
@@ -250,6 +251,12 @@ raft_roles_export_changes(const RaftRoleChanges *changes, Oid database)
 	raft_assert(raft_roles_are_locked());
 	if (database == MyDatabaseId)
 		records = update_list(records);
+	foreach_oid(tablespace, database == raft_roles_database() ? changes->tablespaces : NIL)
+	{
+		HeapTuple	row = raft_catalog_object(TableSpaceRelationId, tablespace, NULL);
+
+		records = lappend(records, raft_describe_tablespace(row, NULL));
+	}
 	if (list_member_oid(changes->databases, database))
 		records = lappend(records,
 						  raft_difference_describe(changes->differences, DatabaseRelationId, database));
@@ -303,6 +310,11 @@ raft_roles_for_snapshot(Snapshot snapshot)
 {
 	List	   *records = lappend(describe_roles(snapshot), raft_describe_database(MyDatabaseId, snapshot));
 
+	if (governs_roles() && raft_tablespaces_are_replicated())
+	{
+		foreach_tuple(row, raft_catalog_all(TableSpaceRelationId, snapshot))
+			records = lappend(records, raft_describe_tablespace(row, snapshot));
+	}
 	records = raft_describe_placeholder_roles(records, roles_in_use(snapshot), snapshot);
 	return raft_other_logs_describe(records, MyDatabaseId);
 }

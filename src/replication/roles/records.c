@@ -159,6 +159,7 @@ is_part(RaftRecordKind kind)
 		case RAFT_RECORD_RENAME:
 		case RAFT_RECORD_DROP:
 		case RAFT_RECORD_DATABASE:
+		case RAFT_RECORD_TABLESPACE:
 		case RAFT_RECORD_LOG_INDEX:
 			return false;
 		case RAFT_RECORD_DIFFERENCE:

@@ -41,6 +41,8 @@ typedef enum RaftRecordKind
 	RAFT_RECORD_DATABASE = 'D', /* the replicated database; "name" is its owner's key, and
 								 * "options" may have RAFT_OPTION_NO_ACL, RAFT_OPTION_TEMPLATE and
 								 * RAFT_OPTION_CLOSED */
+	RAFT_RECORD_TABLESPACE = 'T',	/* the tablespace named "value", always in full; "name", the
+									 * privileges and RAFT_OPTION_NO_ACL are as for the database */
 	RAFT_RECORD_LOG_INDEX = 'W',	/* the receiver must first apply the log of the group with the
 									 * id "name" up to the index "value" (other_logs.c) */
 

@@ -58,4 +58,10 @@ extern bool raft_store_drop_role(Oid role);
  */
 extern void raft_store_database(const RaftRecord *record);
 
+/*
+ * Gives a tablespace the owner and privileges in a record of kind RAFT_RECORD_TABLESPACE.  Does
+ * nothing if this server has no tablespace of that name.  The owner must exist here.
+ */
+extern void raft_store_tablespace(const RaftRecord *record);
+
 #endif							/* RAFT_ROLES_STORE_H */

@@ -56,7 +56,8 @@ typedef struct Question
 typedef struct Asking
 {
 	const char *self_name;
-	int64		database_id;	/* id of the current database in raft.databases; 0 = none */
+	int64		database_id;	/* id of the current database in raft.databases; 0 if it has none,
+								 * or if we ask the group of another database */
 	WaitEventSet *set;
 	int			n;
 	Question	questions[RAFT_MAX_MEMBERS];
@@ -561,7 +562,8 @@ raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_
 	Assert(n <= RAFT_MAX_MEMBERS);
 	asking->self_name = self_name;
 	asking->n = n;
-	if (IsTransactionState() && OidIsValid(MyDatabaseId))
+	if (IsTransactionState() && OidIsValid(MyDatabaseId) &&
+		(n == 0 || answers[0].group == NULL || answers[0].group->database == MyDatabaseId))
 		asking->database_id = raft_database_label(MyDatabaseId).id;
 	for (int i = 0; i < n; i++)
 	{
@@ -579,4 +581,48 @@ raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_
 	}
 	PG_END_TRY();
 	pfree(asking);
+}
+
+RaftAnswer *
+raft_ask_others(RaftGroup *group, const char *query)
+{
+	RaftGroupMember *members;
+	int			n_members = raft_group_get_members(group, &members);
+	RaftAnswer *answers = palloc(n_members * sizeof(RaftAnswer));
+	RaftAnswer *leader = NULL;
+	RaftAnswer *found = NULL;
+	int			n = 0;
+
+	for (const RaftGroupMember *member = members; member < members + n_members; member++)
+	{
+		if (member->id == group->node_id || (member->flags & RAFT_MEMBER_WITNESS) != 0)
+			continue;
+		if (member->id == raft_group_leader(group))
+			leader = &answers[n];
+		answers[n++] = (RaftAnswer) {member->name, member->conninfo, query,.group = group};
+	}
+	if (n > 0)
+		raft_ask_members(answers, n, group->node_name, raft_connect_timeout_ms);
+	for (RaftAnswer *answer = answers; answer < answers + n; answer++)
+	{
+		if (answer->error == NULL && answer->n_rows > 0 && (found == NULL || answer == leader))
+			found = answer;
+	}
+	return found;
+}
+
+RaftAnswer *
+raft_ask_leader(RaftGroup *group, const char *query)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *leader = raft_group_find_member(members, n, raft_group_leader(group));
+	RaftAnswer *answer;
+
+	if (leader == NULL || n == 1)
+		return NULL;
+	answer = palloc(sizeof(RaftAnswer));
+	*answer = (RaftAnswer) {leader->name, leader->conninfo, query,.group = group};
+	raft_ask_members(answer, 1, group->node_name, raft_connect_timeout_ms);
+	return answer;
 }

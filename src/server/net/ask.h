@@ -100,6 +100,18 @@ typedef struct RaftAnswer
 extern void raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_ms);
 
 /*
+ * Sends a query to the other members of a group that have data.  Returns an answer that has rows,
+ * if possible the leader's, or NULL if there is none.  A member that fails counts as having none.
+ */
+extern RaftAnswer *raft_ask_others(struct RaftGroup *group, const char *query);
+
+/*
+ * Sends a query to the leader of a group, even if that is this server's node, and returns its
+ * answer.  Returns NULL if no leader is known, or if the group has no other member.
+ */
+extern RaftAnswer *raft_ask_leader(struct RaftGroup *group, const char *query);
+
+/*
  * Sends answer->query over answer->connection, which raft_ask_members() has left open, without
  * waiting for the result.  Sets answer->error if sending fails.  The next raft_ask_members() on
  * this answer waits for the result, or skips the answer if it has an error.

@@ -41,6 +41,19 @@ sub replace
 	return $kept;
 }
 
+# Takes the directory of a running server's only tablespace away, as if its disk were not mounted.
+# Returns a function that brings it back.
+sub unmount_tablespace
+{
+	my ($node) = @_;
+	my ($path) = glob $node->data_dir . '/pg_tblspc/*';
+	my $away   = $node->data_dir . '.unmounted';
+
+	File::Path::rmtree($away);
+	rename $path, $away or die "rename: $!";
+	return sub { rename $away, $path or die "rename: $!" };
+}
+
 # A test: stops a server, and replaces its data directory by what pg_upgrade makes.  The version
 # changes only if the server is an "older" one.
 sub upgrade

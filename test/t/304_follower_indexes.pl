@@ -425,6 +425,12 @@ invalid_on(
 	'followers apply DDL without the unbuilt indexes that it needs');
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'raft_verify() finds no difference');
+run('DO $$ BEGIN FOR i IN 1 .. 8000 LOOP UPDATE keyless SET a = a + 1000 WHERE id = 1 + i % 100;
+	 END LOOP; END $$');
+invalid_on(
+	\@followers,
+	'keyless_f p1_pkey p2_pkey rewritten_f slow_f',
+	'an applier builds a key instead of scanning for each statement of a large transaction');
 is(run('ALTER TABLE slow ADD b int'),
 	'', 'the leader alters a table that followers are still indexing');
 $cluster->becomes(\@followers, 'SELECT count(b) FROM slow',

@@ -136,7 +136,7 @@ is_streamable(Relation table, const RaftTableWrites *writes)
 
 /*
  * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the rows of
- * a table that the transaction wrote earlier.  That order matters if an index of either table calls a
+ * another table that were written earlier.  That order matters if an index of either table calls a
  * user-defined function, which might read the other table.  A new table has no capture triggers yet, so
  * only pgstat knows that it was written.  A redefined table is treated as written earlier
  * (writeset/table_order.c).  Otherwise events never overtake each other.
@@ -150,8 +150,8 @@ must_keep_order(const RaftTableWrites *writes)
 	{
 		const RaftTableWrites *other = slist_container(RaftTableWrites, link, iter.cur);
 
-		if (!raft_keeps_events() && other->order < writes->order &&
-			(other->calls_functions || writes->calls_functions))
+		if (!raft_keeps_events() && other != writes &&
+			(writes->calls_functions || (other->calls_functions && other->order < writes->order)))
 			return true;
 		if (other != writes && writes->calls_functions && raft_table_is_redefined(other))
 			return true;

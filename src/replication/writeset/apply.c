@@ -216,7 +216,7 @@ end_rows(RaftTargets *targets, RaftTarget *target, RaftDecoder *decoder)
 		raft_target_change_postponed(target);
 		raft_inserter_recheck(target->inserter);
 		if (target->search != NULL)
-			raft_search_restart(target->search, target->found);
+			raft_target_end_search(target);
 	}
 }
 

@@ -60,7 +60,7 @@ typedef struct RaftTarget
 	/*
 	 * In a write set of events, the number of updates and deletions whose rows no index has helped
 	 * to find.  When it exceeds RAFT_EVENT_SCANS, end_unindexed() calls build_keys() to build the
-	 * table's unbuilt unique indexes.
+	 * table's unbuilt unique indexes.  In a net effect, raft_target_end_search() counts stages.
 	 */
 	int64		n_unindexed;
 
@@ -95,5 +95,8 @@ extern int	raft_target_write_rows(RaftTarget *target, RaftDecoder *decoder);
  * if a row is missing.
  */
 extern void raft_target_change_postponed(RaftTarget *target);
+
+/* Ends the search for the rows that follow a table header.  May build the index of its key. */
+extern void raft_target_end_search(RaftTarget *target);
 
 #endif							/* RAFT_WRITESET_APPLY_H */

@@ -425,6 +425,21 @@ end_unindexed(RaftTarget *target, RaftRowOperation operation)
 		build_keys(target);
 }
 
+void
+raft_target_end_search(RaftTarget *target)
+{
+	raft_search_restart(target->search, target->found);
+
+	/*
+	 * change_row() expects that a large transaction needs only one scan.  But a table whose
+	 * indexes call a user's function, and so have settings, may come in any number of stages.
+	 */
+	if (target->bulk != NULL && target->settings[0] != '\0' && !target->will_prepare &&
+		!target->decoder->has_events && !OidIsValid(raft_search_index(target->search)) &&
+		target->n_unindexed++ == raft_threshold(RAFT_EVENT_SCANS))
+		build_keys(target);
+}
+
 /*
  * Raises ERROR 53100 if there is too little disk space for another row of this table.  Our own tables are
  * exempt: they are small, and DROP DATABASE needs a row of raft.databases.

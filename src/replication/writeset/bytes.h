@@ -65,7 +65,7 @@ typedef enum RaftWriteSetForm
  * transaction's changes in their original order, when no index finds the rows.  Beyond that, the
  * follower builds the table's unbuilt unique indexes, and lets consecutive deletions share one
  * scan.  If the scans would read too many pages, the leader sends the table's net effect instead;
- * see is_repeatable() in events.c.
+ * see raft_events_are_repeatable().
  */
 #define RAFT_EVENT_SCANS	16
 

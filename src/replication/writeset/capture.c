@@ -28,6 +28,7 @@
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/table_order.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
@@ -81,7 +82,7 @@ static RaftTableWrites *recent = NULL;
  */
 static List *writers = NIL;
 
-/* The value that was last assigned to a RaftTableWrites.order. */
+/* The value that was last assigned to a RaftTableWrites.order or RaftStage.order. */
 static uint64 last_order = 0;
 
 /* The xid that raft_capture_register_xid() saw last; invalid if nothing has been captured. */
@@ -440,11 +441,58 @@ record_version(Relation table, RaftTableWrites *writes, ItemPointer tid, bool is
 	raft_tids_add(is_new ? &writes->new : &writes->old, tid);
 }
 
+/* Ends the file's last stage, and begins one for the writes of this (sub)transaction. */
+static void
+begin_stage(RaftTableWrites *writes, TransactionId xid)
+{
+	RaftStage  *stage = MemoryContextAlloc(TopTransactionContext, sizeof(RaftStage));
+
+	*stage = (RaftStage) {
+		.writes = writes,.order = ++last_order,.xid = xid,.command = GetCurrentCommandId(false),
+		.first_old = raft_tids_cut(&writes->old),.first_new = raft_tids_cut(&writes->new)
+	};
+	*(writes->stages == NULL ? &writes->stages : &writes->last_stage->next) = stage;
+	writes->last_stage = stage;
+	ItemPointerSet(&writes->highest, 0, FirstOffsetNumber);
+}
+
+/* Returns true if a write can be sent as a part of the file's last stage. */
+static bool
+continues_stage(RaftTableWrites *writes, ItemPointer old, ItemPointer new)
+{
+	const RaftStage *stage = writes->last_stage;
+
+	if (stage == NULL || stage->xid != GetCurrentTransactionId() || raft_stage_is_streamed(stage))
+		return false;
+
+	/* No function can see what was written since the command id last advanced. */
+	if (stage->command == GetCurrentCommandId(false))
+		return true;
+
+	/* A net effect ends with its insertions, in the order of their TIDs. */
+	return stage->order == last_order && old == NULL &&
+		ItemPointerCompare(new, &writes->highest) > 0;
+}
+
+/* Assigns the change of a row to a stage.  Call this before its TIDs are recorded. */
+static void
+add_to_stage(Relation table, RaftTableWrites *writes, ItemPointer old, ItemPointer new)
+{
+	raft_events_check_order(table, writes);
+	if (!continues_stage(writes, old, new))
+		begin_stage(writes, GetCurrentTransactionId());
+	writes->last_stage->n_versions += (old != NULL) + (new != NULL);
+	if (new != NULL && ItemPointerCompare(new, &writes->highest) > 0)
+		writes->highest = *new;
+}
+
 void
 raft_capture_add(Relation table, ItemPointer tid, bool is_new)
 {
 	RaftTableWrites *writes = begin_unstreamable_write(table);
 
+	if (writes->stages != NULL && TransactionIdIsValid(writes->last_stage->xid))
+		begin_stage(writes, InvalidTransactionId);
 	record_version(table, writes, tid, is_new);
 	writes->n_found++;
 }
@@ -480,9 +528,16 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 	{
 		writes = begin_unstreamable_write(table);
 		set_first_xid(&writes->truncated);
+		writes->is_out_of_order |= writes->stages != NULL;	/* their TIDs may be reused */
 	}
 	else
+	{
 		writes = begin_write(table);
+		if (writes->stages != NULL ||
+			(writes->old.n + writes->new.n == 0 && !raft_keeps_events() &&
+			 raft_layout_of(table)->needs.calls_functions))
+			add_to_stage(table, writes, old, new);
+	}
 	if (old != NULL)
 		record_version(table, writes, old, false);
 	if (new != NULL)

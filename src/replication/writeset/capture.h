@@ -31,6 +31,24 @@ typedef struct RaftFile
 } RaftFile;
 
 /*
+ * Consecutive writes to a table whose indexes call a user's function.  Their net effect can be
+ * sent without changing which rows that function finds; see table_order.c.
+ */
+typedef struct RaftStage
+{
+	struct RaftTableWrites *writes;
+	struct RaftStage *next;		/* the file's next stage, or NULL */
+	uint64		order;			/* from the same series as RaftTableWrites.order */
+	TransactionId xid;			/* the writing (sub)transaction; invalid for TIDs that no trigger
+								 * has captured */
+	CommandId	command;		/* the command id at the first write */
+	int64		first_old;		/* where the stage begins in writes->old */
+	int64		first_new;		/* where it begins in writes->new */
+	int64		n_versions;		/* number of its old and new row versions */
+	bool		is_first;		/* other nodes get nothing of this file before it */
+} RaftStage;
+
+/*
  * What the current transaction has written in one file of one table.
  *
  * Nothing in here is undone when a subtransaction aborts.  Instead, the fields of type
@@ -78,6 +96,15 @@ typedef struct RaftTableWrites
 	 */
 	uint64		order;
 
+	/*
+	 * The first and the last stage.  NULL if no index called a user's function at the first write,
+	 * and with wal_level = logical.
+	 */
+	RaftStage  *stages;
+	RaftStage  *last_stage;
+
+	ItemPointerData highest;	/* the highest TID of a new row version in last_stage */
+
 	/* True if the file is sent before those with calls_functions; see table_order.c. */
 	bool		goes_first;
 
@@ -120,9 +147,9 @@ typedef struct RaftTableWrites
 	slist_node	link;			/* in the list of raft_capture_files() */
 
 	/*
-	 * The remaining fields matter only with wal_level = logical, where changes are sent one by
-	 * one, as "events" (events.c).  This flag is true if the table's net effect must be sent
-	 * instead of the events that raft_events_collect() has returned last.
+	 * The remaining fields matter with wal_level = logical, where changes are sent one by one, as
+	 * "events" (events.c); some also for stages.  This flag is true if the table's net effect must
+	 * be sent instead of the events that raft_events_collect() has returned last.
 	 */
 	bool		as_net_effect;
 
@@ -131,7 +158,7 @@ typedef struct RaftTableWrites
 
 	/*
 	 * True once encode_rows.c has handled the first of the file's collected events, by sending
-	 * either that event or the net effect of them all.
+	 * either that event or the net effect of them all.  Also true if the commit sends stages.
 	 */
 	bool		is_sent;
 
@@ -153,7 +180,6 @@ typedef struct RaftTableWrites
 	/*
 	 * The command that first wrote the file, or last truncated the table.  If an index or a NOT
 	 * NULL constraint is added in this command or later, the net effect is sent instead of events.
-	 * Kept only with wal_level = logical.
 	 */
 	CommandId	since;
 
@@ -175,6 +201,9 @@ typedef struct RaftTableWrites
 
 	/* The position in the list of events that follows the file's last event. */
 	int64		end_event;
+
+	/* The last of the file's events that raft_events_collect() has returned. */
+	const struct RaftRowEvent *last_event;
 
 	/*
 	 * Number of row versions that were recorded by raft_capture_add(), which adds no event for

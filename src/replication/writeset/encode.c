@@ -91,8 +91,8 @@ raft_output_is_full(const RaftOutput *output)
 /* --- tables --- */
 
 /*
- * Opens the table of a captured file, and encodes either n of its events or, if n is 0, its net
- * effect.  Changes that were sent ahead of the commit are left out, unless
+ * Opens the table of a captured file, and encodes either n of its events, or one stage, or else
+ * its net effect.  Changes that were sent ahead of the commit are left out, unless
  * raft_capture_end_streaming() has been called.
  *
  * Nothing is sent if the table was dropped, or has another file by now.  (A replicated table that was
@@ -103,7 +103,8 @@ raft_output_is_full(const RaftOutput *output)
  * which would cost more than encoding a row.
  */
 static void
-encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, RaftOutput *output)
+encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, const RaftStage *stage,
+			RaftOutput *output)
 {
 	Oid			oid = OidIsValid(writes->new_table) ? writes->new_table : writes->file.table;
 	bool		is_locked = oid == writes->file.table && writes->is_locked &&
@@ -112,7 +113,9 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, RaftOu
 
 	if (raft_holds_large_objects(oid))
 		return;
-	if (raft_output_is_full(output))
+
+	/* A stage may change the rows of earlier ones, which a search skips within one segment. */
+	if (raft_output_is_full(output) || (stage != NULL && !stage->is_first))
 	{
 		raft_output_end_segment(output);
 		raft_output_begin_segment(output);
@@ -127,6 +130,8 @@ encode_file(RaftTableWrites *writes, const RaftRowEvent *events, int64 n, RaftOu
 	{
 		if (n > 0)
 			raft_encode_events(table, events, n, output);
+		else if (stage != NULL)
+			raft_encode_stage(table, stage, output);
 		else
 			raft_encode_net_effect(table, writes, output);
 	}
@@ -157,7 +162,7 @@ end_output(RaftOutput *output)
 
 /*
  * Encodes those of n events, in their order, that belong to this subset.  If raft_events_are_sent()
- * rejects a table's events, its net effect or all its rows take the place of the first one.
+ * rejects a table's events, its net effect or all its rows take the place of one of them.
  * Consecutive events of one table are encoded together.  Memory is reset after each such group,
  * since there can be as many groups as rows.
  */
@@ -183,22 +188,47 @@ encode_event_subset(const RaftRowEvent *events, int64 n, EventSubset subset, Raf
 		}
 		while (end < n && events[end].writes == writes)
 			end++;
-		encode_file(writes, &events[first], end - first, output);
+		encode_file(writes, &events[first], end - first, NULL, output);
 		writes->is_sent = true;
 		MemoryContextReset(context);
 	}
 	raft_context_leave(context);
 }
 
-/* Encodes the net effect on those files that had no events, and have this value of goes_first. */
-static void
-encode_files(const List *files, bool goes_first, RaftOutput *output)
+/* Encodes the stages from position "next" on, up to this order.  Returns the following position. */
+static int
+encode_stages(const List *stages, int next, uint64 order, RaftOutput *output)
 {
+	for (; next < list_length(stages); next++)
+	{
+		const RaftStage *stage = list_nth(stages, next);
+		MemoryContext context;
+
+		if (stage->order > order)
+			break;
+		context = raft_context_enter("raft_pg stage");
+		encode_file(stage->writes, NULL, 0, stage, output);
+		raft_context_leave(context);
+	}
+	return next;
+}
+
+/*
+ * Encodes the net effect on those files that had no events, and have this value of goes_first.
+ * The stages go between them, by their order.
+ */
+static void
+encode_files(const List *files, bool goes_first, const List *stages, RaftOutput *output)
+{
+	int			next = 0;
+
 	foreach_ptr(RaftTableWrites, writes, files)
 	{
+		next = encode_stages(stages, next, writes->order, output);
 		if (!writes->is_sent && writes->goes_first == goes_first)
-			encode_file(writes, NULL, 0, output);
+			encode_file(writes, NULL, 0, NULL, output);
 	}
+	raft_assert(next == list_length(stages));
 }
 
 /*
@@ -211,6 +241,7 @@ raft_writeset_encode(RaftStream *stream)
 {
 	RaftOutput	output;
 	List	   *files;
+	List	   *stages;
 	const RaftRowEvent *events;
 	int64		n = 0;
 	int64		n_first;
@@ -218,28 +249,42 @@ raft_writeset_encode(RaftStream *stream)
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
-	files = raft_tables_in_order();
+	files = raft_tables_in_order(&stages);
 	events = raft_keeps_events() ? raft_events_collect(&n, true) : NULL;
 	n_first = raft_count_first_events(files, events, n);
 	if (n_first > 0)
 		raft_divergence_mark();
 	encode_event_subset(events, n_first, WITHOUT_FUNCTIONS, &output);
-	encode_files(files, true, &output);
+	encode_files(files, true, NIL, &output);
 	encode_event_subset(events, n_first, WITH_FUNCTIONS, &output);
 	if (n > n_first)
 		encode_event_subset(events + n_first, n - n_first, ALL_EVENTS, &output);
-	encode_files(files, false, &output);
+	encode_files(files, false, stages, &output);
 	end_output(&output);
+}
+
+/* Records that all row versions of a file have been sent, so that a later net effect omits them. */
+static void
+mark_streamed(RaftTableWrites *writes)
+{
+	(void) raft_tids_since(&writes->old);
+	(void) raft_tids_since(&writes->new);
+	writes->is_streamed = true;
 }
 
 bool
 raft_writeset_stream(RaftStream *stream, Relation table, RaftTableWrites *writes)
 {
 	RaftOutput	output;
+	List	   *stages;
 
 	raft_assert(raft_capture_can_stream() && !raft_is_current_xid(writes->replaced));
 	begin_output(&output, stream, RAFT_SEGMENT_STREAMED);
-	raft_encode_rest(table, writes, &output);
+	stages = raft_unsent_stages(table, writes);
+	if (stages == NIL)
+		raft_encode_rest(table, writes, &output);
+	(void) encode_stages(stages, 0, PG_UINT64_MAX, &output);
+	mark_streamed(writes);
 	end_output(&output);
 	return output.has_own_old;
 }
@@ -259,13 +304,8 @@ raft_writeset_stream_events(RaftStream *stream)
 	{
 		RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
 
-		if (!writes->is_sent)
-			continue;
-
-		/* A later net effect must not include these row versions. */
-		(void) raft_tids_since(&writes->old);
-		(void) raft_tids_since(&writes->new);
-		writes->is_streamed = true;
+		if (writes->is_sent)
+			mark_streamed(writes);
 	}
 	end_output(&output);
 	return output.has_own_old;

@@ -56,10 +56,13 @@ extern void raft_output_logical_record(RaftOutput *output, const RaftLogicalReco
 /* Encodes the net effect of those changes in a table's file that other nodes do not have yet. */
 extern void raft_encode_net_effect(Relation table, RaftTableWrites *writes, RaftOutput *output);
 
+/* Encodes the net effect of one stage. */
+extern void raft_encode_stage(Relation table, const RaftStage *stage, RaftOutput *output);
+
 /*
  * Encodes n consecutive events of one table.  If raft_events_are_sent() decides against sending
- * the table's events, the first call for the table sends their net effect (or all its rows)
- * instead, and later calls send nothing.
+ * the table's events, one call for the table sends their net effect (or all its rows) instead, and
+ * the others send nothing.
  */
 extern void raft_encode_events(Relation table, const RaftRowEvent *events, int64 n, RaftOutput *output);
 

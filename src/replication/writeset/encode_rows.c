@@ -734,15 +734,32 @@ raft_encode_net_effect(Relation table, RaftTableWrites *writes, RaftOutput *outp
 }
 
 void
+raft_encode_stage(Relation table, const RaftStage *stage, RaftOutput *output)
+{
+	RaftTableWrites part = *stage->writes;
+	const RaftStage *next = stage->next;
+
+	part.old = raft_tids_between(&part.old, stage->first_old, next ? next->first_old : part.old.n);
+	part.new = raft_tids_between(&part.new, stage->first_new, next ? next->first_new : part.new.n);
+	if (!stage->is_first)
+		part.truncated = InvalidTransactionId;
+	encode_table(table, &part, output, true);
+}
+
+void
 raft_encode_events(Relation table, const RaftRowEvent *events, int64 n, RaftOutput *output)
 {
 	RaftTableWrites *writes = events->writes;
 	Source		source;
 
-	if (!writes->is_sent && !raft_events_are_sent(table, writes))
-		raft_encode_net_effect(table, writes, output);
-	if (writes->as_net_effect)
+	if (writes->is_sent ? writes->as_net_effect : !raft_events_are_sent(table, writes))
+	{
+		/* An index's function may need any rows that precede the table's last event. */
+		if (writes->calls_functions && !raft_is_current_xid(writes->replaced) ?
+			&events[n - 1] == writes->last_event : !writes->is_sent)
+			raft_encode_net_effect(table, writes, output);
 		return;
+	}
 	begin_source(&source, table, writes, output, false);
 	source.is_emptied &= !writes->is_sent && !writes->is_streamed;
 	for (int64 i = 0; i < n; i++)

@@ -298,7 +298,7 @@ record_identity(Relation table, RaftTableWrites *writes)
 }
 
 /*
- * Appends an event for a write that the capture trigger has seen.
+ * Sets writes->is_out_of_order if a later write was captured before the current one.
  *
  * Between the storing of a row and its capture, a function can write the same table: one that an
  * index calls, or the condition of another trigger.  The events are then out of order, and we fall
@@ -306,6 +306,15 @@ record_identity(Relation table, RaftTableWrites *writes)
  * had counted more rows than we had captured.  If an earlier command captures a row after that,
  * the order is wrong.
  */
+void
+raft_events_check_order(Relation table, RaftTableWrites *writes)
+{
+	writes->is_out_of_order |= running_command() < writes->ahead_command;
+	if (raft_uncaptured_exist(table))
+		writes->ahead_command = running_command();
+}
+
+/* Appends an event for a write that the capture trigger has seen. */
 void
 raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, ItemPointer new)
 {
@@ -316,12 +325,10 @@ raft_events_add_write(Relation table, RaftTableWrites *writes, ItemPointer old, 
 		record_truncate(table, writes);
 	if (old != NULL && raft_has_replica_identity(table))
 		record_identity(table, writes);
-	writes->is_out_of_order |= command < writes->ahead_command;
+	raft_events_check_order(table, writes);
 	if (command < state.last_command ||
 		(command == state.last_command && state.n > 0 && state.events[state.n - 1].record != NULL))
 		raft_divergence_check_nested(table, writes->calls_functions);
-	if (raft_uncaptured_exist(table))
-		writes->ahead_command = command;
 	if (writes->end_event <= state.n_sent)
 		writes->unsent_since = GetCurrentCommandId(false);
 	event = append_event(writes, NULL);
@@ -429,6 +436,7 @@ raft_events_collect(int64 *n, bool is_commit)
 		}
 		if (writes != NULL)
 		{
+			writes->last_event = &result[*n];
 			writes->n_versions += has_old + has_new;
 			writes->n_searches += has_old && (has_new || writes != deleting);
 		}
@@ -455,8 +463,8 @@ raft_events_collect(int64 *n, bool is_commit)
  * rows would take more than RAFT_EVENT_SCANS scans that read more than MAX_SCANNED_PAGES pages in
  * all.
  */
-static bool
-is_repeatable(Relation table, const RaftTableWrites *writes)
+bool
+raft_events_are_repeatable(Relation table, const RaftTableWrites *writes)
 {
 	if ((raft_relation_is_written(AttributeRelationId) || raft_relation_is_written(IndexRelationId) ||
 		 raft_relation_is_written(ConstraintRelationId)) &&
@@ -504,7 +512,8 @@ raft_events_are_sent(Relation table, RaftTableWrites *writes)
 		raft_assert(!writes->is_streamed);	/* see raft_streaming_finish() */
 		raft_writeset_replace(RelationGetRelid(table), true);
 	}
-	writes->as_net_effect |= raft_is_current_xid(writes->replaced) || !is_repeatable(table, writes);
+	writes->as_net_effect |= raft_is_current_xid(writes->replaced) ||
+		!raft_events_are_repeatable(table, writes);
 	return !writes->as_net_effect;
 }
 

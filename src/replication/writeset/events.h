@@ -133,4 +133,13 @@ extern void raft_logical_record_apply(const RaftSegment *segment);
 /* Returns true if this server has a logical slot in the current database. */
 extern bool raft_has_logical_slot(void);
 
+/* Call this for each captured write.  Sets writes->is_out_of_order if a later one came first. */
+extern void raft_events_check_order(Relation table, RaftTableWrites *writes);
+
+/*
+ * Returns true if other nodes can store the intermediate row versions of a table, safely and at a
+ * reasonable cost.  Uses the fields since, unsent_since and n_searches.
+ */
+extern bool raft_events_are_repeatable(Relation table, const RaftTableWrites *writes);
+
 #endif							/* RAFT_WRITESET_EVENTS_H */

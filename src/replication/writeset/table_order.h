@@ -18,11 +18,26 @@
  */
 extern bool raft_table_is_redefined(const RaftTableWrites *writes);
 
+/* Returns true if the stage has been sent ahead of the commit. */
+static inline bool
+raft_stage_is_streamed(const RaftStage *stage)
+{
+	return stage->first_old < stage->writes->old.n_passed ||
+		stage->first_new < stage->writes->new.n_passed;
+}
+
 /*
- * Returns the RaftTableWrites of all written files, in the order of their first writes.  Sets
- * goes_first in those that must precede the tables whose indexes call a user's function.
+ * Returns the RaftStages of a table's file that remain to be sent, in their order.  Returns NIL if
+ * the net effect is to be sent instead.
  */
-extern List *raft_tables_in_order(void);
+extern List *raft_unsent_stages(Relation table, RaftTableWrites *writes);
+
+/*
+ * Returns the RaftTableWrites of all written files, in the order in which they are to be sent.
+ * Sets goes_first in those that must precede the tables whose indexes call a user's function.
+ * Sets is_sent in those that are sent in stages, and *stages to all of these stages, in order.
+ */
+extern List *raft_tables_in_order(List **stages);
 
 /*
  * Returns how many of these n events must be reached before a row is sent for which an index calls

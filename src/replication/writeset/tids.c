@@ -50,12 +50,12 @@ compare_items(const void *a, const void *b)
 /*
  * Appends an element (a bitmap of neighboring TIDs) to tids->items, which must have room for it.
  * If the last element covers the same range of offsets, the two are merged instead, unless
- * raft_tids_since() has returned that element already.
+ * raft_tids_cut() has been called since that element was added.
  */
 static void
 append_item(RaftTids *tids, uint64 item)
 {
-	if (tids->n > tids->n_passed && compare_items(&tids->items[tids->n - 1], &item) == 0)
+	if (tids->n > tids->n_cut && compare_items(&tids->items[tids->n - 1], &item) == 0)
 		tids->items[tids->n - 1] |= item;
 	else
 		tids->items[tids->n++] = item;
@@ -92,7 +92,7 @@ raft_tids_sort(RaftTids *tids)
 	if (i >= n)
 		return;
 	qsort(tids->items, n, sizeof(uint64), compare_items);
-	tids->n = tids->n_passed = 0;
+	tids->n = tids->n_passed = tids->n_cut = 0;
 	for (i = 0; i < n; i++)
 		append_item(tids, tids->items[i]);
 }
@@ -108,15 +108,29 @@ raft_tids_copy(const RaftTids *tids)
 	return copy;
 }
 
+int64
+raft_tids_cut(RaftTids *tids)
+{
+	return tids->n_cut = tids->n;
+}
+
+RaftTids
+raft_tids_between(const RaftTids *tids, int64 first, int64 end)
+{
+	RaftTids	part = {.n = end - first};
+
+	if (part.n > 0)
+		part.items = tids->items + first;
+	return raft_tids_copy(&part);
+}
+
 RaftTids
 raft_tids_since(RaftTids *tids)
 {
-	RaftTids	rest = {.n = tids->n - tids->n_passed};
+	int64		first = tids->n_passed;
 
-	if (rest.n > 0)
-		rest.items = tids->items + tids->n_passed;
-	tids->n_passed = tids->n;
-	return raft_tids_copy(&rest);
+	tids->n_passed = raft_tids_cut(tids);
+	return raft_tids_between(tids, first, tids->n_passed);
 }
 
 /*

@@ -23,6 +23,9 @@ typedef struct RaftTids
 
 	/* Number of leading elements of "items" that raft_tids_since() has returned. */
 	int64		n_passed;
+
+	/* Number of leading elements of "items" that take no further TIDs; see raft_tids_cut(). */
+	int64		n_cut;
 } RaftTids;
 
 /* A position in a set, for raft_tids_next().  Initialize it with zeroes. */
@@ -43,6 +46,14 @@ extern void raft_tids_add(RaftTids *tids, ItemPointer tid);
  * original set must never have been sorted.
  */
 extern RaftTids raft_tids_since(RaftTids *tids);
+
+/*
+ * raft_tids_cut() returns a position that divides the TIDs added so far from all later ones.
+ * raft_tids_between() returns a new set with those between two positions, in the current memory
+ * context.  The original set must not have been sorted since.
+ */
+extern int64 raft_tids_cut(RaftTids *tids);
+extern RaftTids raft_tids_between(const RaftTids *tids, int64 first, int64 end);
 
 /* Sorts the set in physical order, and removes duplicates. */
 extern void raft_tids_sort(RaftTids *tids);

@@ -49,6 +49,11 @@ DO $$ BEGIN
         FROM pg_catalog.pg_attribute WHERE attrelid = 'raft.log'::regclass AND attname = 'kind';
 END $$;
 
+CREATE FUNCTION raft.call_for_index(oid)
+    RETURNS void AS 'MODULE_PATHNAME', 'raft_sql_call_for_index' LANGUAGE c;
+COMMENT ON FUNCTION raft.call_for_index(oid)
+    IS 'calls the function of an index for a table''s owner who may not execute it';
+
 -- Revokes what ALTER DEFAULT PRIVILEGES in this database has granted.
 DO $$
 DECLARE
@@ -56,7 +61,8 @@ DECLARE
     holder regrole;
 BEGIN
     FOR added, holder IN SELECT oid, grantee FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
-        WHERE oid IN ('raft.require_room'::regproc, 'raft.require_leader'::regproc)
+        WHERE oid IN ('raft.require_room'::regproc, 'raft.require_leader'::regproc,
+                      'raft.call_for_index'::regproc)
             AND grantee NOT IN (0, proowner)
     LOOP
         EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION %s FROM %s', added, holder);
@@ -71,6 +77,7 @@ END
 $$;
 GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()
 GRANT EXECUTE ON FUNCTION raft.require_leader(anyelement, text) TO PUBLIC;    -- as pg_notify()
+GRANT EXECUTE ON FUNCTION raft.call_for_index(oid) TO PUBLIC;    -- SQL cannot call it
 
 -- pg_stats must not show what pg_read_all_data may not read (src/server/tables/grants.c).  The
 -- other tables with secrets have only one row, of which ANALYZE keeps no value.

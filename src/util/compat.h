@@ -73,6 +73,8 @@ PG_FUNCTION_INFO_V1(name)
 #include "nodes/nodeFuncs.h"
 #define expression_tree_walker(node, walker, context) \
 	expression_tree_walker(node, (bool (*) ()) (pg_funcptr_t) (walker), context)
+#define expression_tree_mutator(node, mutator, context) \
+	expression_tree_mutator(node, (Node *(*) ()) (pg_funcptr_t) (mutator), context)
 #define query_tree_walker(query, walker, context, flags) \
 	query_tree_walker(query, (bool (*) ()) (pg_funcptr_t) (walker), context, flags)
 #endif

@@ -423,6 +423,19 @@ raft_custom_setting_names(void)
 }
 
 /*
+ * Replaces the expressions and the predicate in the relcache entry of an index.
+ *
+ * Relies on RelationGetIndexExpressions() and RelationGetIndexPredicate(), which copy these fields
+ * if they are set, and on RelationReloadIndexInfo(), which keeps them while the index is open.
+ */
+void
+raft_set_cached_expressions(Relation index, List *expressions, List *predicate)
+{
+	index->rd_indexprs = expressions;
+	index->rd_indpred = predicate;
+}
+
+/*
  * Changes attstorage of a column in this process's relcache entry.
  *
  * Relies on toast_tuple_init() and index_form_tuple(), which take the storage from the relation's

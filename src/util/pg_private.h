@@ -147,6 +147,12 @@ extern List *raft_custom_setting_names(void);
 extern void raft_set_cached_storage(Relation relation, int column, char storage);
 
 /*
+ * Replaces the expressions and the predicate of an open index in this process's relcache entry,
+ * without copying them.  NIL makes the relcache load its own again.
+ */
+extern void raft_set_cached_expressions(Relation index, List *expressions, List *predicate);
+
+/*
  * Returns a copy of the committed descriptor of a composite type, and never waits.
  * lookup_rowtype_tupdesc_copy() would wait for a transaction that is altering the type, although
  * without raft_pg that transaction would not block a write to the table's other columns.

@@ -24,11 +24,17 @@
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/index.h"
+#include "catalog/namespace.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_collation.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
 #include "catalog/storage.h"
 #include "commands/progress.h"
+#include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "nodes/nodeFuncs.h"
+#include "optimizer/optimizer.h"
 #include "pgstat.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/search_path.h"
@@ -38,17 +44,21 @@
 #include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "util/assert.h"
+#include "util/catalog_rows.h"
 #include "util/catch_errors.h"
 #include "util/disk_reserve.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+
+RAFT_SQL_FUNCTION(raft_sql_call_for_index);
 
 /*
  * The milliseconds that one transaction of the applier may spend on building indexes, and on
@@ -149,16 +159,157 @@ raft_index_stored_tree(HeapTuple row, AttrNumber column)
 	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
 }
 
+/*
+ * Returns true if the current user may not execute this function, but would gain nothing by it.
+ * Such a function runs with the caller's privileges and is written in a trusted language, so a copy
+ * of its source, which any role can read, would do the same.
+ */
+static bool
+only_lacks_execute(Oid oid)
+{
+	Form_pg_proc function;
+	HeapTuple	language;
+
+	if (oid < FirstNormalObjectId ||
+		raft_function_aclcheck(oid, GetUserId(), ACL_EXECUTE) == ACLCHECK_OK)
+		return false;
+	function = RAFT_FORM(pg_proc, raft_catalog_cached(PROCOID, oid, "function"));
+	language = raft_catalog_cached(LANGOID, function->prolang, "language");
+	return !function->prosecdef && RAFT_FORM(pg_language, language)->lanpltrusted;
+}
+
+/*
+ * Tree mutator that turns each call for which only_lacks_execute() holds into one of
+ * raft.call_for_index(), and then sets the bool at "is_changed".  The leader has checked the
+ * privilege of the role that wrote the row, and ExecInitFunc() would check the owner's.
+ */
+static Node *
+waive_execute(Node *node, void *is_changed)
+{
+	FuncExpr   *call = (FuncExpr *) node;
+	Oid			wrapper;
+	List	   *arguments;
+
+	if (node != NULL && IsA(node, OpExpr))
+	{
+		const OpExpr *op = (OpExpr *) node;
+
+		call = makeFuncExpr(get_opcode(op->opno), op->opresulttype, op->args, op->opcollid,
+							op->inputcollid, COERCE_EXPLICIT_CALL);
+	}
+	if (call == NULL || !IsA(call, FuncExpr) || !only_lacks_execute(call->funcid))
+		return expression_tree_mutator(node, waive_execute, is_changed);
+	wrapper = GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum("call_for_index"),
+							  PointerGetDatum(buildoidvector(&(Oid) {OIDOID}, 1)),
+							  ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, true)));
+	if (!OidIsValid(wrapper))
+		return node;			/* before SQL version 1.1 */
+	arguments = expand_function_arguments(call->args, false, call->funcresulttype,
+										  raft_catalog_cached(PROCOID, call->funcid, "function"));
+	call->args = lappend((List *) waive_execute((Node *) arguments, is_changed),
+						 makeConst(OIDOID, -1, InvalidOid, sizeof(Oid),
+								   ObjectIdGetDatum(call->funcid), false, true));
+	call->funcid = wrapper;
+	call->funcformat = COERCE_SQL_SYNTAX;
+	*(bool *) is_changed = true;
+	return (Node *) call;
+}
+
+/*
+ * Implements raft.call_for_index(): calls the function whose OID is the last argument with the
+ * other arguments.  Only waive_execute() may make such a call.
+ */
+Datum
+raft_sql_call_for_index(PG_FUNCTION_ARGS)
+{
+	LOCAL_FCINFO(call, FUNC_MAX_ARGS);
+	FmgrInfo   *function = fcinfo->flinfo->fn_extra;
+	int			n = PG_NARGS() - 1;
+	Datum		result;
+
+	if (function == NULL)
+	{
+		const FuncExpr *own = (const FuncExpr *) fcinfo->flinfo->fn_expr;
+
+		/* The parser gives this format only to built-in functions such as EXTRACT. */
+		if (own == NULL || !IsA(own, FuncExpr) || own->funcid != fcinfo->flinfo->fn_oid ||
+			own->funcformat != COERCE_SQL_SYNTAX)
+			ereport(ERROR,
+					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+					 errmsg("function \"raft.call_for_index\" can only be called by raft_pg"),
+					 errdetail("It evaluates the expressions of indexes on followers."),
+					 errhint("Call the other function directly.")));
+		function = MemoryContextAlloc(fcinfo->flinfo->fn_mcxt, sizeof(FmgrInfo));
+		fmgr_info_cxt(PG_GETARG_OID(n), function, fcinfo->flinfo->fn_mcxt);
+		fmgr_info_set_expr(fcinfo->flinfo->fn_expr, function);
+
+		/* The function may have been altered since waive_execute() has looked at it. */
+		if (!only_lacks_execute(function->fn_oid) &&
+			raft_function_aclcheck(function->fn_oid, GetUserId(), ACL_EXECUTE) != ACLCHECK_OK)
+			aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FUNCTION, get_func_name(function->fn_oid));
+		fcinfo->flinfo->fn_extra = function;
+	}
+	InitFunctionCallInfoData(*call, function, n, PG_GET_COLLATION(), NULL, NULL);
+	for (int i = 0; i < n; i++)
+	{
+		if (function->fn_strict && PG_ARGISNULL(i))
+			PG_RETURN_NULL();
+		call->args[i] = fcinfo->args[i];
+	}
+	result = FunctionCallInvoke(call);
+	fcinfo->isnull = call->isnull;
+	return result;
+}
+
+/* Reads an index's expressions and predicate.  Returns true if waive_execute() has changed them. */
+static bool
+read_expressions(Relation index, List **expressions, List **predicate)
+{
+	Node	   *keys = raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indexprs);
+	Node	   *condition = raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indpred);
+	bool		is_changed = false;
+
+	*expressions = (List *) waive_execute(keys, &is_changed);
+	*predicate = make_ands_implicit((Expr *) waive_execute(condition, &is_changed));
+	return is_changed;
+}
+
 IndexInfo *
 raft_index_info(Relation index)
 {
-	IndexInfo  *info = BuildIndexInfo(index);
-	Node	   *predicate = raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indpred);
+	List	   *expressions;
+	List	   *predicate;
+	bool		is_waived = read_expressions(index, &expressions, &predicate);
 
-	info->ii_Expressions =
-		(List *) raft_index_stored_tree(index->rd_indextuple, Anum_pg_index_indexprs);
-	info->ii_Predicate = make_ands_implicit((Expr *) predicate);
+	/* BuildIndexInfo() evaluates calls with constant arguments, and that checks the privilege. */
+	IndexInfo  *info = is_waived ? BuildDummyIndexInfo(index) : BuildIndexInfo(index);
+
+	if (is_waived && index->rd_index->indisexclusion)
+		RelationGetExclusionInfo(index, &info->ii_ExclusionOps, &info->ii_ExclusionProcs,
+								 &info->ii_ExclusionStrats);
+	info->ii_Expressions = expressions;
+	info->ii_Predicate = predicate;
 	return info;
+}
+
+void
+raft_index_validate(Relation index)
+{
+	List	   *expressions;
+	List	   *predicate;
+
+	/* validate_index() takes no IndexInfo, but makes one from the relcache entry. */
+	if (read_expressions(index, &expressions, &predicate))
+		raft_set_cached_expressions(index, expressions, predicate);
+	PG_TRY();
+	{
+		validate_index(index->rd_index->indrelid, RelationGetRelid(index), GetActiveSnapshot());
+	}
+	PG_FINALLY();
+	{
+		raft_set_cached_expressions(index, NIL, NIL);
+	}
+	PG_END_TRY();
 }
 
 /*

@@ -36,8 +36,13 @@ extern Node *raft_index_stored_tree(HeapTuple row, AttrNumber column);
  * pg_index stores them.  In the relcache's copies, calls with constant arguments have already been
  * evaluated, possibly under other settings.  The caller must have switched to the table's owner,
  * because this function may call users' functions.
+ *
+ * The owner needs no EXECUTE on a function in the expressions if that gives it no further power.
  */
 extern struct IndexInfo *raft_index_info(Relation index);
+
+/* Calls validate_index() with the active snapshot, and the expressions of raft_index_info(). */
+extern void raft_index_validate(Relation index);
 
 /*
  * Builds an index, whose file must be empty, from the rows that are visible now.  Does not change

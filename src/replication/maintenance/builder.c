@@ -126,12 +126,10 @@ fill_index(Relation table, Relation index)
  * This is the last transaction of a build.
  */
 static void
-complete_index(Relation table, Oid index)
+complete_index(Relation index)
 {
-	RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_GROWTH,
-							 validate_index(RelationGetRelid(table), index, GetActiveSnapshot()));
-	raft_index_set_flags(index, RAFT_FLAGS_VALID);
-	raft_unbuilt_end(index);
+	RAFT_WRITE_WATCHING_DISK(RAFT_RESERVE_GROWTH, raft_index_validate(index));
+	raft_index_mark_built(RelationGetRelid(index));
 }
 
 /*
@@ -154,7 +152,7 @@ build_step(const RaftUnbuilt *unbuilt)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_index_become_owner(table, unbuilt->index, &self);
 	if (is_ready)
-		complete_index(table, unbuilt->index);
+		complete_index(index);
 	else
 		fill_index(table, index);
 	raft_become_self(&self);

@@ -17,17 +17,23 @@
 #include "replication/indexes/function_settings.h"
 
 #include "access/htup_details.h"
+#include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/objectaddress.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_operator.h"
+#include "catalog/pg_policy.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_rewrite.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "parser/scansup.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/catch_errors.h"
@@ -36,9 +42,9 @@
 #include "util/privileges.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
-#include "utils/catcache.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 #include "utils/plancache.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
@@ -87,141 +93,236 @@ add_argument(RaftIndexNeeds *needs, const char *argument)
 }
 
 /*
- * The functions that an index may call, directly or not.  If each tenant has a schema, thousands of functions
- * can have one name, so we must look at each name and each function only once.
+ * The search for the settings that an index may read.  If each tenant has a schema, thousands of
+ * functions can have one name, so we must look at each name and each object only once.
  */
-typedef struct Callees
+typedef struct SettingScan
 {
-	List	   *functions;		/* OIDs, in the order in which we have found them */
-	HTAB	   *known;			/* the same OIDs */
-	HTAB	   *names;			/* the names (NameData) that add_namesakes() has looked up */
-} Callees;
+	RaftIndexNeeds *needs;
+	List	   *objects;		/* ObjectAddresses of the functions and relations that the index
+								 * may use, in the order in which we have found them */
+	HTAB	   *known;			/* the same ObjectAddresses */
+	HTAB	   *names;			/* the ScannedNames that add_namesakes() has looked up */
+	List	   *literals;		/* the string literals that we have met */
+	bool		lists_settings; /* true if the index may read pg_settings */
+} SettingScan;
 
-/* Adds a function to *callees, unless it is there already. */
-static void
-add_callee(Callees *callees, Oid function)
+typedef struct ScannedName
 {
-	if (raft_hash_add(callees->known, &function))
-		callees->functions = lappend_oid(callees->functions, function);
+	Oid			catalog;
+	NameData	name;
+} ScannedName;
+
+/* Adds a function or relation to scan->objects, unless it is there already. */
+static void
+add_object(SettingScan *scan, Oid catalog, Oid oid)
+{
+	ObjectAddress object = {catalog, oid, 0};
+
+	if (raft_hash_add(scan->known, &object))
+		scan->objects = lappend(scan->objects,
+								memcpy(palloc(sizeof(object)), &object, sizeof(object)));
 }
 
-/* Adds all user-defined functions with this name, in any schema that is not temporary, to *callees. */
-static void
-add_namesakes(Callees *callees, const char *name)
+/* Adds a user's function to the scan.  Returns false, for check_functions_in_node(). */
+static bool
+add_function(Oid function, void *scan)
 {
-	NameData	key;
-	CatCList   *all;
-
-	namestrcpy(&key, name);
-	if (!raft_hash_add(callees->names, &key))
-		return;
-	all = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
-	for (int i = 0; i < all->n_members; i++)
-	{
-		Form_pg_proc function = (Form_pg_proc) GETSTRUCT(&all->members[i]->tuple);
-
-		if (function->oid >= FirstNormalObjectId && !isAnyTempNamespace(function->pronamespace))
-			add_callee(callees, function->oid);
-	}
-	ReleaseSysCacheList(all);
+	((SettingScan *) scan)->lists_settings |= function == F_PG_SHOW_ALL_SETTINGS;
+	if (function >= FirstNormalObjectId)
+		add_object(scan, ProcedureRelationId, function);
+	return false;
 }
 
 /*
- * Scans the source text of a function.  Adds the settings that it reads with current_setting() to
- * *needs, and the functions that it may call to *callees.
- *
- * PostgreSQL cannot tell us which settings a function reads, and sending all settings would put the
- * secrets that sessions keep in them into the log.  The source may be in any language, so we only
- * look for words that are followed by a parenthesis.
+ * Adds all functions, operators or relations with this name to the scan, depending on "catalog".
+ * They may be in any schema that is not temporary.
  */
 static void
-scan_source(RaftIndexNeeds *needs, Callees *callees, const char *source)
+add_namesakes(SettingScan *scan, Oid catalog, const char *name)
+{
+	ScannedName key = {.catalog = catalog};
+	ScanKeyData has_name;
+	Oid			index = catalog == ProcedureRelationId ? ProcedureNameArgsNspIndexId :
+		catalog == OperatorRelationId ? OperatorNameNspIndexId : ClassNameNspIndexId;
+
+	namestrcpy(&key.name, name);
+	if (!raft_hash_add(scan->names, &key))
+		return;
+
+	/* All three catalogs begin with the columns for the OID, the name and the schema. */
+	ScanKeyInit(&has_name, Anum_pg_proc_proname, BTEqualStrategyNumber, F_NAMEEQ,
+				NameGetDatum(&key.name));
+	foreach_tuple(row, raft_catalog_scan(catalog, index, &has_name, 1, NULL))
+	{
+		Oid			oid = RAFT_FORM(pg_proc, row)->oid;
+
+		if (isAnyTempNamespace(RAFT_FORM(pg_proc, row)->pronamespace))
+			continue;
+		if (catalog == RelationRelationId)
+			add_object(scan, catalog, oid);
+		else
+			(void) add_function(catalog == OperatorRelationId ? get_opcode(oid) : oid, scan);
+	}
+}
+
+/*
+ * Scans the source text of a function for the settings that it reads, and the objects that it uses.
+ *
+ * PostgreSQL cannot tell us which settings a function reads, and sending all settings would put the
+ * secrets that sessions keep in them into the log.  The source may be in any language, so we take
+ * each word before a parenthesis for a function, and any other for a relation.
+ */
+static void
+scan_source(SettingScan *scan, const char *source)
 {
 	for (const char *next = source; *next != '\0';)
 	{
 		const char *word = next;
+		Size		n_symbols = strspn(next, "+-*/<>=~!@#%^&|`?");
 		char	   *name;
 
 		while (isalnum((unsigned char) *next) || *next == '_' || IS_HIGHBIT_SET(*next))
 			next++;
+		if (n_symbols > 0)
+			add_namesakes(scan, OperatorRelationId, pnstrdup(word, n_symbols));
+		if (*word == '\'')
+			scan->literals = lappend(scan->literals, pnstrdup(word + 1, strcspn(word + 1, "'")));
 		if (next == word)
 		{
-			next++;
+			next += Max(n_symbols, 1);
 			continue;
 		}
 		name = *next == '"' ? pnstrdup(word, next - word) :
 			downcase_truncate_identifier(word, (int) (next - word), false);
 		next += strspn(next, "\"" BLANKS);
 		if (*next == '(' && strcmp(name, "current_setting") == 0)
-			add_argument(needs, next + 1);
-		else if (*next == '(' && strlen(name) < NAMEDATALEN)
-			add_namesakes(callees, name);
+			add_argument(scan->needs, next + 1);
+		else if (strcmp(name, "show") == 0 && isalpha((unsigned char) *next))
+			add_argument(scan->needs,
+						 psprintf("'%s')", pnstrdup(next, strcspn(next, "';=" BLANKS))));
+		else
+			add_namesakes(scan, *next == '(' ? ProcedureRelationId : RelationRelationId, name);
 		pfree(name);
 	}
 }
 
-/* Tree walker that appends all function calls (FuncExpr) to the List that "calls" points to. */
+/* Tree walker that does what scan_source() does, for an expression or a query. */
 static bool
-collect_calls(Node *node, void *calls)
+scan_tree(Node *node, void *arg)
 {
-	if (node != NULL && IsA(node, Query))
-		return query_tree_walker((Query *) node, collect_calls, calls, 0);
-	if (node != NULL && IsA(node, FuncExpr))
-		*(List **) calls = lappend(*(List **) calls, node);
-	return expression_tree_walker(node, collect_calls, calls);
+	SettingScan *scan = arg;
+	const FuncExpr *call = (const FuncExpr *) node;
+	const Const *value = (const Const *) node;
+
+	if (node == NULL)
+		return false;
+	if (IsA(node, Query))
+	{
+		foreach_node(RangeTblEntry, entry, ((Query *) node)->rtable)
+			add_object(scan, RelationRelationId, entry->relid);
+		return query_tree_walker((Query *) node, scan_tree, scan, 0);
+	}
+	if (IsA(node, Const) && value->consttype == TEXTOID && !value->constisnull)
+		scan->literals = lappend(scan->literals, TextDatumGetCString(value->constvalue));
+	if (IsA(node, FuncExpr) &&
+		(call->funcid == F_CURRENT_SETTING_TEXT || call->funcid == F_CURRENT_SETTING_TEXT_BOOL))
+	{
+		value = linitial(call->args);
+		add_argument(scan->needs, !IsA(value, Const) || value->constisnull ? "" :
+					 psprintf("'%s')", TextDatumGetCString(value->constvalue)));
+	}
+	(void) check_functions_in_node(node, add_function, scan);
+	return expression_tree_walker(node, scan_tree, scan);
 }
 
 /*
- * Does what scan_source() does, for the function with this OID, unless it has just been dropped.
- *
- * An SQL-standard body is stored as a tree.  We must not deparse it: pg_get_function_sqlbody()
- * locks the tables that it reads, and the function may be an unrelated one of any role.
+ * Scans the tree in a column of a catalog row, unless that is null.  We must not deparse it: that
+ * locks the tables that it reads, and the object may be an unrelated one of any role.
  */
 static void
-scan_function(RaftIndexNeeds *needs, Callees *callees, Oid function)
+scan_column(SettingScan *scan, Oid catalog, HeapTuple row, AttrNumber column)
 {
-	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
-	List	   *calls = NIL;
-	Datum		body;
+	Datum		tree = raft_catalog_value(catalog, row, column);
 
-	if (!HeapTupleIsValid(tuple))
-		return;
-	if ((body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosqlbody)) != 0)
-		(void) collect_calls(stringToNode(TextDatumGetCString(body)), &calls);
-	foreach_node(FuncExpr, call, calls)
-	{
-		if (call->funcid >= FirstNormalObjectId)
-			add_callee(callees, call->funcid);
-		if (call->funcid == F_CURRENT_SETTING_TEXT || call->funcid == F_CURRENT_SETTING_TEXT_BOOL)
-		{
-			const Const *name = linitial(call->args);
-
-			add_argument(needs, !IsA(name, Const) || name->constisnull ? "" :
-						 psprintf("'%s')", TextDatumGetCString(name->constvalue)));
-		}
-	}
-	body = raft_catalog_value(ProcedureRelationId, tuple, Anum_pg_proc_prosrc);
-	scan_source(needs, callees, TextDatumGetCString(body));
+	if (tree != 0)
+		(void) scan_tree(stringToNode(TextDatumGetCString(tree)), scan);
 }
 
-/* Adds to *needs the settings that these functions (OIDs) may read, directly or through other functions. */
+/* Scans the function with this OID, unless it has just been dropped. */
 static void
-scan_functions(RaftIndexNeeds *needs, const List *functions)
+scan_function(SettingScan *scan, Oid function)
 {
-	Callees		callees = {
-		.known = raft_hash_create("raft_pg functions", 16, sizeof(Oid), sizeof(Oid), CurrentMemoryContext),
-		.names = raft_hash_create("raft_pg names", 16, sizeof(NameData), sizeof(NameData), CurrentMemoryContext)
+	HeapTuple	row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+	Datum		value;
+
+	if (!HeapTupleIsValid(row))
+		return;
+	scan_column(scan, ProcedureRelationId, row, Anum_pg_proc_prosqlbody);
+	scan_column(scan, ProcedureRelationId, row, Anum_pg_proc_proargdefaults);
+	if ((value = raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_probin)) != 0)
+	{
+		char	   *path = TextDatumGetCString(value);
+		char	   *slash = last_dir_separator(path);
+
+		scan->needs->libraries = list_append_unique(scan->needs->libraries,
+													makeString(slash != NULL ? slash + 1 : path));
+		return;
+	}
+	value = raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_prosrc);
+	scan_source(scan, TextDatumGetCString(value));
+}
+
+/* Scans what reading a relation evaluates: the query of a view, or a table's policies. */
+static void
+scan_relation(SettingScan *scan, Oid relation)
+{
+	scan->needs->reads_relations |= OidIsValid(relation);
+	foreach_tuple(row, get_rel_relkind(relation) != RELKIND_VIEW ? NIL :
+				  raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
+									Anum_pg_rewrite_ev_class, relation, NULL))
+		scan_column(scan, RewriteRelationId, row, Anum_pg_rewrite_ev_action);
+	foreach_tuple(row, raft_catalog_rows(PolicyRelationId, PolicyPolrelidPolnameIndexId,
+										 Anum_pg_policy_polrelid, relation, NULL))
+		scan_column(scan, PolicyRelationId, row, Anum_pg_policy_polqual);
+}
+
+/* Adds to *needs the settings that an index may read through these functions (OIDs) of its own. */
+static void
+scan_index(RaftIndexNeeds *needs, Oid index, const List *functions)
+{
+	SettingScan scan = {
+		.needs = needs,
+		.known = raft_hash_create("raft_pg objects", 16, sizeof(ObjectAddress),
+								  sizeof(ObjectAddress), CurrentMemoryContext),
+		.names = raft_hash_create("raft_pg names", 16, sizeof(ScannedName), sizeof(ScannedName),
+								  CurrentMemoryContext)
 	};
 
 	foreach_oid(function, functions)
-		add_callee(&callees, function);
-	for (int i = 0; i < list_length(callees.functions); i++)
+		(void) add_function(function, &scan);
+	scan_column(&scan, IndexRelationId, raft_index_tuple_copy(index), Anum_pg_index_indexprs);
+	scan_column(&scan, IndexRelationId, raft_index_tuple_copy(index), Anum_pg_index_indpred);
+	for (int i = 0; i < list_length(scan.objects); i++)
 	{
+		const ObjectAddress *object = list_nth(scan.objects, i);
+
 		CHECK_FOR_INTERRUPTS();
-		scan_function(needs, &callees, list_nth_oid(callees.functions, i));
+		if (object->classId == ProcedureRelationId)
+			scan_function(&scan, object->objectId);
+		else
+			scan_relation(&scan, object->objectId);
 	}
-	hash_destroy(callees.names);
-	hash_destroy(callees.known);
+
+	/* If we cannot tell which setting is read, take those whose names occur as literals. */
+	foreach_ptr(const char, name, scan.lists_settings || needs->all_custom ? scan.literals : NIL)
+	{
+		if (GetConfigOption(name, true, false) != NULL &&
+			(GetConfigOptionFlags(name, true) & GUC_CUSTOM_PLACEHOLDER) == 0)
+			add_argument(needs, psprintf("'%s')", name));
+	}
+	hash_destroy(scan.names);
+	hash_destroy(scan.known);
 }
 
 /*
@@ -262,7 +363,7 @@ raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
 		uses_formats(index, Anum_pg_index_indpred);
 
 	if (functions != NIL)
-		scan_functions(needs, functions);
+		scan_index(needs, index, functions);
 	needs->path |= path;
 	needs->formats |= formatted;
 	needs->calls_functions |= calls;
@@ -296,6 +397,41 @@ put_named(StringInfo out, const char *name)
 		put_item(out, name, GetConfigOption(name, true, false));
 }
 
+/*
+ * Appends the settings that these libraries (Strings) have defined.  By convention, a library's
+ * name begins with their prefix.  Placeholders are left out: they often hold a session's keys.
+ */
+static void
+put_libraries(StringInfo out, const List *libraries)
+{
+	static List *names = NIL;
+	static LocalTransactionId transaction = InvalidLocalTransactionId;
+	static CommandId command;
+
+	/* Listing them is too slow for each row, but any statement may have loaded a library. */
+	if (transaction != raft_my_lxid() || command != GetCurrentCommandId(false))
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+		if (transaction == raft_my_lxid())
+			list_free_deep(names);
+		transaction = InvalidLocalTransactionId;
+		names = raft_custom_setting_names();
+		transaction = raft_my_lxid();
+		command = GetCurrentCommandId(false);
+		MemoryContextSwitchTo(context);
+	}
+	foreach_ptr(String, library, libraries)
+	{
+		foreach_ptr(const char, name, names)
+		{
+			if (strncmp(name, strVal(library), strcspn(name, ".")) == 0 &&
+				(GetConfigOptionFlags(name, true) & GUC_CUSTOM_PLACEHOLDER) == 0)
+				put_named(out, name);
+		}
+	}
+}
+
 char *
 raft_index_settings_get(const RaftIndexNeeds *needs)
 {
@@ -317,6 +453,8 @@ raft_index_settings_get(const RaftIndexNeeds *needs)
 		put_named(&out, name);
 	if (needs->all_custom)
 		put_item(&out, "*", NULL);
+	else if (needs->libraries != NIL)
+		put_libraries(&out, needs->libraries);
 	return out.data;
 }
 

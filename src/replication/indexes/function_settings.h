@@ -24,8 +24,9 @@ typedef struct RaftIndexNeeds
 								 * setting that affects built-in functions */
 	bool		all_custom;		/* true if an index may read any custom setting (one with a dot in
 								 * its name), so that all must be sent */
-	List	   *names;			/* names (String) of the settings that the indexes' functions pass
-								 * as literals to current_setting() */
+	List	   *names;			/* names (String) of the settings that the functions read */
+	List	   *libraries;		/* file names (String) of the C libraries that they may call */
+	bool		reads_relations;	/* true if all this depends on the definitions of relations */
 	bool		calls_functions;	/* true if an index may call a user's function */
 } RaftIndexNeeds;
 

@@ -33,6 +33,9 @@ static HTAB *layouts = NULL;
 /* The entry that raft_layout_of() returned last, or NULL.  Out of date if "layouts" is NULL. */
 static RaftLayout *recent = NULL;
 
+/* True if an index of a cached table may read a relation, whose query or policies can change. */
+static bool reads_relations = false;
+
 /* --- lookup --- */
 
 const RaftCodec **
@@ -72,6 +75,7 @@ look_up(RaftLayout *layout, Relation table)
 	layout->unique = raft_identity_unique_columns(table, layout->key, &layout->has_successors);
 	foreach_oid(index, RelationGetIndexList(table))
 		layout->needs_settings |= raft_index_needs_add(&layout->needs, index);
+	reads_relations |= layout->needs.reads_relations;
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->header);
 	pq_sendint32(&layout->header, RelationGetRelid(table));
@@ -90,15 +94,16 @@ look_up(RaftLayout *layout, Relation table)
 /* --- the cache --- */
 
 /*
- * Relcache invalidation callback.  Invalidates the whole cache if it contains the table, or if all
- * relations are invalidated (InvalidOid).  Creating or dropping an index also invalidates its
- * table.
+ * Relcache invalidation callback.  Invalidates the whole cache if it may depend on the table, or
+ * if all relations are invalidated (InvalidOid).  Creating or dropping an index also invalidates
+ * its table.
  */
 static void
 table_changed(Datum arg, Oid table)
 {
 	if (layouts != NULL &&
-		(!OidIsValid(table) || hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
+		(!OidIsValid(table) || reads_relations ||
+		 hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
 		layouts = NULL;
 }
 
@@ -128,6 +133,7 @@ reset_cache(void)
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);
 	}
 	recent = NULL;
+	reads_relations = false;
 	MemoryContextReset(layouts_context);
 	layouts = raft_hash_create("raft_pg layouts", 16, sizeof(Oid), sizeof(RaftLayout),
 							   layouts_context);

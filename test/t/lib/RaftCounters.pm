@@ -181,8 +181,10 @@ sub check
 	$cluster->wait_until(
 		'the ids of the tickets',
 		sub {
-			$stored = $cluster->value($cluster->wait_leader,
-				q{SELECT raft_barrier(); SELECT string_agg(xact::text, ' ') FROM tickets});
+			my $leader = $cluster->wait_leader;
+
+			$stored = $cluster->value($leader, 'SELECT raft_barrier()')
+			  && $cluster->value($leader, q{SELECT string_agg(xact::text, ' ') FROM tickets});
 		});
 	return violations(@lines) . lies($stored, @asked);
 }

@@ -19,7 +19,7 @@ ALTER TABLE raft.applied
 COMMENT ON COLUMN raft.applied.xid_horizon
     IS 'all transactions of the group below this id have ended, or are prepared';
 COMMENT ON COLUMN raft.applied.xids_complete
-    IS 'from this id on, a transaction that this node has not recorded has not committed';
+    IS 'from this id on, unless it is 0, this node has recorded all commits';
 COMMENT ON COLUMN raft.applied.recent_xids
     IS 'the first id and the bits of the newest bitmap, which is not in raft.committed_xids yet';
 ALTER TABLE raft.in_doubt ADD COLUMN xid bytea;

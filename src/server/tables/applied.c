@@ -80,6 +80,13 @@ get_applied(Relation relation, Snapshot snapshot)
 	return tuple;
 }
 
+/* Returns a bigint column that ALTER EXTENSION UPDATE adds, with 0 for null. */
+static uint64
+added_number(const Datum *values, const bool *nulls, int column)
+{
+	return nulls[column] ? 0 : DatumGetUInt64(values[column]);
+}
+
 void
 raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 {
@@ -99,8 +106,8 @@ raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 	applied->next_xid = DatumGetUInt64(values[APPLIED_NEXT_XID]);
 	applied->xid_epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
 	applied->oldest_chunk = DatumGetUInt64(values[APPLIED_OLDEST_CHUNK]);
-	applied->xid_horizon = DatumGetUInt64(values[APPLIED_XID_HORIZON]);
-	applied->xids_complete = DatumGetUInt64(values[APPLIED_XIDS_COMPLETE]);
+	applied->xid_horizon = added_number(values, nulls, APPLIED_XID_HORIZON);
+	applied->xids_complete = added_number(values, nulls, APPLIED_XIDS_COMPLETE);
 	applied->recent_xids = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
 	applied->seen = NULL;
 	table_close(relation, AccessShareLock);
@@ -134,21 +141,13 @@ check_before(RaftIndex stored, RaftIndex before)
 				 errdetail("The table was modified outside raft_pg.")));
 }
 
-/* Sets a nullable column of raft.applied, in which 0 stands for null. */
-static void
-set_nullable(Datum *values, bool *nulls, int column, Datum value)
-{
-	values[column] = value;
-	nulls[column] = value == (Datum) 0;
-}
-
 /* Changes the columns of the old row of raft.applied by what entries have said of their ids. */
 static void
 store_seen_xids(const RaftSeenXids *seen, Datum *values, bool *nulls)
 {
 	uint64		next = DatumGetUInt64(values[APPLIED_NEXT_XID]);
-	uint64		horizon = Max(DatumGetUInt64(values[APPLIED_XID_HORIZON]), seen->horizon);
-	uint64		complete = DatumGetUInt64(values[APPLIED_XIDS_COMPLETE]);
+	uint64		horizon = Max(added_number(values, nulls, APPLIED_XID_HORIZON), seen->horizon);
+	uint64		complete = added_number(values, nulls, APPLIED_XIDS_COMPLETE);
 	const bytea *recent = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
 
 	/*
@@ -161,9 +160,11 @@ store_seen_xids(const RaftSeenXids *seen, Datum *values, bool *nulls)
 	if (seen->committed.len > 0)
 		recent = raft_committed_xids_add(recent, &seen->committed);
 	values[APPLIED_NEXT_XID] = UInt64GetDatum(Max(next, seen->own_next));
-	set_nullable(values, nulls, APPLIED_XID_HORIZON, UInt64GetDatum(horizon));
-	set_nullable(values, nulls, APPLIED_XIDS_COMPLETE, UInt64GetDatum(complete));
-	set_nullable(values, nulls, APPLIED_RECENT_XIDS, PointerGetDatum(recent));
+	values[APPLIED_XID_HORIZON] = UInt64GetDatum(horizon);
+	values[APPLIED_XIDS_COMPLETE] = UInt64GetDatum(complete);
+	values[APPLIED_RECENT_XIDS] = PointerGetDatum(recent);
+	nulls[APPLIED_XID_HORIZON] = nulls[APPLIED_XIDS_COMPLETE] = false;
+	nulls[APPLIED_RECENT_XIDS] = recent == NULL;
 }
 
 void

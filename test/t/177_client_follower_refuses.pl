@@ -106,8 +106,12 @@ my $pid = $listener->run('LISTEN jobs', 'SELECT pg_backend_pid()');
 sub orphan
 {
 	my ($id, $sql) = @_;
-	my @flushers =
-	  map { $cluster->process_titled($_, 'raft_pg flusher: app') } $cluster->others($leader);
+
+	# The WAL writer would flush the entry together with the applier's last commit.
+	my @flushers = map {
+		(   $cluster->process_titled($_, 'raft_pg flusher: app'),
+			$cluster->process_titled($_, 'walwriter'))
+	} $cluster->others($leader);
 
 	kill 'STOP', @flushers;
 	my $code =

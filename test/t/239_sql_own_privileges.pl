@@ -93,7 +93,7 @@ my %has_data = (
 	(map { $_ => 1 } qw(pg_stat_raft pg_stat_raft_cluster pg_stat_raft_history raft_cluster)),
 	(map { $_ => 1 } qw(pg_stat_raft_processes pg_stat_progress_raft_snapshot)),
 	map { $_ => 0 }
-	  qw(applied confirmations databases deferred_unlinks defined
+	  qw(applied committed_xids confirmations databases deferred_unlinks defined
 	  failover_slots leaders members origins roles skips tables
 	  pg_stat_raft_replication pg_stat_raft_sessions raft_history));
 my $relations = $cluster->client($leader)->query(

@@ -112,7 +112,8 @@ is( $cluster->value(
 		$cluster->wait_leader, q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class
 		WHERE relnamespace = 'raft'::regnamespace AND relkind = 'r'
 		  AND oid NOT IN (SELECT relation FROM raft.snapshot_contents(true))}),
-	'applied configuration confirmations deferred_unlinks installed log maintenance node peers roles',
+	'applied committed_xids configuration confirmations deferred_unlinks installed log maintenance '
+	  . 'node peers roles',
 	"a snapshot copies all of raft_pg's tables but those that describe one node");
 
 # --- a table that is locked on the source ---

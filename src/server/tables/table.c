@@ -254,11 +254,16 @@ static const RaftTable *const all_tables[] = {
 /* The result of own_schema(), or InvalidOid if it must be looked up. */
 static Oid	cached_schema = InvalidOid;
 
-/* Clears cached_schema.  This is the syscache invalidation callback for pg_namespace. */
+/* Likewise the results of table_oid(), in the order of all_tables. */
+static Oid	cached_tables[lengthof(all_tables)];
+
+/* Clears the cached OIDs.  This is the syscache invalidation callback for pg_namespace and pg_class. */
 static void
-forget_schema(Datum arg, RaftSysCacheId cache, uint32 hash)
+forget_oids(Datum arg, RaftSysCacheId cache, uint32 hash)
 {
-	cached_schema = InvalidOid;
+	if (cache == NAMESPACEOID)
+		cached_schema = InvalidOid;
+	memset(cached_tables, 0, sizeof(cached_tables));
 }
 
 /*
@@ -271,17 +276,33 @@ own_schema(void)
 	static bool is_registered = false;
 
 	if (!is_registered)
-		CacheRegisterSyscacheCallback(NAMESPACEOID, forget_schema, (Datum) 0);
+	{
+		CacheRegisterSyscacheCallback(NAMESPACEOID, forget_oids, (Datum) 0);
+		CacheRegisterSyscacheCallback(RELOID, forget_oids, (Datum) 0);
+	}
 	is_registered = true;
 	if (!OidIsValid(cached_schema))
 		cached_schema = get_namespace_oid(RAFT_SCHEMA, true);
 	return cached_schema;
 }
 
+/* Returns the OID of one of our tables, or InvalidOid if there is none.  Each commit needs some. */
+static Oid
+table_oid(const RaftTable *table)
+{
+	Oid		   *cached = cached_tables;
+
+	while (all_tables[cached - cached_tables] != table)
+		cached++;
+	if (!OidIsValid(*cached))
+		*cached = get_relname_relid(table->name, own_schema());
+	return *cached;
+}
+
 bool
 raft_table_exists(const RaftTable *table)
 {
-	return OidIsValid(get_relname_relid(table->name, own_schema()));
+	return OidIsValid(table_oid(table));
 }
 
 const RaftTable *
@@ -454,15 +475,14 @@ raft_table_lock(const RaftTable *table, LOCKMODE mode)
 	for (;;)
 	{
 		uint64		seen = SharedInvalidMessageCounter;
-		Oid			oid = get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, true));
+		Oid			oid = table_oid(table);
 
 		check_prior_lock(table, oid);
 		if (OidIsValid(oid))
 			LockRelationOid(oid, mode);
 		else
 			AcceptInvalidationMessages();
-		if (seen != SharedInvalidMessageCounter &&
-			oid != get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, true)))
+		if (seen != SharedInvalidMessageCounter && oid != table_oid(table))
 		{
 			if (OidIsValid(oid))
 				UnlockRelationOid(oid, mode);

@@ -61,11 +61,11 @@ struct RaftCallWorker
 };
 
 List *
-raft_other_node_databases(void)
+raft_all_other_node_databases(void)
 {
 	List	   *databases = NIL;
 
-	foreach_tuple(tuple, raft_roles_database() == MyDatabaseId ? raft_catalog_all(DatabaseRelationId, NULL) : NIL)
+	foreach_tuple(tuple, raft_catalog_all(DatabaseRelationId, NULL))
 	{
 		Oid			database = RAFT_FORM(pg_database, tuple)->oid;
 
@@ -74,6 +74,12 @@ raft_other_node_databases(void)
 			databases = lappend_oid(databases, database);
 	}
 	return databases;
+}
+
+List *
+raft_other_node_databases(void)
+{
+	return raft_roles_database() == MyDatabaseId ? raft_all_other_node_databases() : NIL;
 }
 
 bool

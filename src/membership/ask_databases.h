@@ -33,8 +33,8 @@ extern ErrorData *raft_run_in_database(Form_pg_database database, RaftDatabaseTa
  * An answer has an error and a SQLSTATE if the task has failed, and only an error if it could not
  * start, or has not finished by the deadline (by raft_now(); 0 = none).
  *
- * The task runs as a superuser, so the caller must have checked raft_may_see_database().  It must also have
- * checked that the database has a node, or its owner could have created a schema "raft" of its own.
+ * The task runs as a superuser, so the caller must check raft_may_see_database() before it shows the
+ * answer.  It must have checked that the database has a node, or its owner could have created a schema "raft" of its own.
  */
 extern RaftAnswer *raft_ask_databases(const List *databases, RaftDatabaseTask task, const char *argument,
 									  int max_workers, RaftTime deadline);
@@ -54,9 +54,12 @@ extern RaftCallWorker *raft_call_worker_launch(Oid database, int encoding, RaftD
 extern bool raft_call_worker_finish(RaftCallWorker *worker, RaftTime deadline);
 
 /*
- * Returns the OIDs of this server's other databases that have a node, even a stopped one, if the current
- * database is the main one; else NIL.  Those that are being created or dropped do not count.
+ * Returns the OIDs of this server's other databases that have a node, even a stopped one.  Those that are
+ * being created or dropped do not count.
  */
+extern List *raft_all_other_node_databases(void);
+
+/* The same if the current database is the main one; else NIL. */
 extern List *raft_other_node_databases(void);
 
 /*

@@ -28,6 +28,7 @@
 #include "server/instance/startstop.h"
 #include "server/net/proof.h"
 #include "server/proposal/read.h"
+#include "server/tables/applied.h"
 #include "server/tables/role_keys.h"
 #include "session/preconditions.h"
 #include "session/termination.h"
@@ -149,6 +150,25 @@ check_prepared(void)
 }
 
 /*
+ * Raises an ERROR if this node is the last member, and the transaction ids that SQL sees would go back
+ * without raft_pg.  The reader of an outbox would then skip all new rows.
+ */
+static void
+check_epochs(void)
+{
+	RaftApplied applied = {0};
+
+	if (raft_database_is_alone(MyDatabaseId))
+		raft_applied_read(&applied);
+	if (applied.xid_epochs > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot leave the Raft group because transaction ids would go back"),
+				 errdetail("raft_pg adds epochs to the ids that this database shows."),
+				 errhint("Stop the applications that store such ids, call raft_leave(cascade => true), and follow its hint.")));
+}
+
+/*
  * If this node is the last member, waits until it has applied its log, and raises an ERROR after
  * raft_pg.wait_timeout.  The log goes away with the extension, and may hold the only copy of
  * acknowledged transactions, for example right after raft_recover() on a follower that was behind.
@@ -245,7 +265,10 @@ raft_leave_database(RaftCall *call)
 	{
 		apply_remaining_entries();
 		if (!call->cascade)
+		{
 			check_prepared();
+			check_epochs();
+		}
 	}
 }
 

@@ -12,7 +12,7 @@
 #include "raft_pg.h"
 
 #include "access/xlogdefs.h"
-#include "nodes/pg_list.h"
+#include "nodes/execnodes.h"
 
 /* The number of bytes by which each log entry advances the position. */
 #define RAFT_ENTRY_BYTES	(64 * 1024)
@@ -57,5 +57,11 @@ extern bool raft_is_backup_tool(void);
  */
 extern void raft_standby_check_tables(const List *range_table);
 extern void raft_standby_check_statement(const Node *statement);
+
+/*
+ * Raises ERROR 55000 if a query selects rows by xmin, as an incremental loader does, on a follower that
+ * could not follow the leader's xid counter.
+ */
+extern void raft_standby_check_xmin(PlanState *plan);
 
 #endif							/* RAFT_STANDBY_H */

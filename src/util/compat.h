@@ -77,6 +77,8 @@ PG_FUNCTION_INFO_V1(name)
 	expression_tree_mutator(node, (Node *(*) ()) (pg_funcptr_t) (mutator), context)
 #define query_tree_walker(query, walker, context, flags) \
 	query_tree_walker(query, (bool (*) ()) (pg_funcptr_t) (walker), context, flags)
+#define planstate_tree_walker(node, walker, context) \
+	planstate_tree_walker(node, (bool (*) ()) (pg_funcptr_t) (walker), context)
 #endif
 
 /*

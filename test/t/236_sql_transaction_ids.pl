@@ -170,6 +170,14 @@ $cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', 'a'));
 $cluster->wait_for('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND kind = 'voter'});
 $cluster->set_names(qw(a b c d));
 
+store_ids(1);
+$cluster->becomes(['d'],
+	'SELECT max(xact) < pg_snapshot_xmin(pg_current_snapshot()) FROM outbox',
+	't', 'the reader of an outbox goes on, on a follower that is several epochs behind');
+like(as_clerk('d', 'SELECT count(*) FROM outbox WHERE xmin::text::bigint >= 9000'),
+	qr/^55000 /, 'that follower refuses a loader, from which its xmin would hide rows');
+like(as_clerk('d', 'SELECT xmin FROM outbox'), qr/^\d+$/, 'that follower still shows xmin');
+
 my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
 lead_on('d');
@@ -234,5 +242,12 @@ lead_on('c');
 is_beyond('transaction ids continue on a follower after 2^31 transactions of the leader');
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
 	'<', 100_000, 'added epochs bring no server closer to wraparound');
+
+$cluster->node('c')->safe_psql('postgres', "SELECT raft_remove_node('$_')") foreach qw(a b);
+like(
+	$cluster->error('c', 'SELECT raft_leave()'),
+	qr/^55000 .*ids would go back/,
+	'the last member does not leave unawares if its transaction ids would go back');
+is($cluster->error('c', 'SELECT raft_leave(cascade => true)'), '', 'it leaves with cascade');
 
 done_testing();

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftDatabases->new(settings => { max_prepared_transactions => 2 });
@@ -149,6 +150,21 @@ loads(
 is(as_shop($spare, status_of(@paid, $lost)), 'unknown', 'a new server denies no earlier commit');
 $cluster->becomes([$spare], $unread, 0, 'a new server shows all events to a reader');
 
+my $points = RaftInjection->new($cluster, $follower);
+my $repair = $cluster->client($follower);
+
+$points->set('snapshot_locked', 'wait');
+$repair->send_query('SELECT raft_repair()');
+$points->wait_reached('snapshot_locked');
+use_xids(25_000);
+loads(
+	$follower, 200_000, 5,
+	sub {
+		$points->clear('snapshot_locked');
+		$repair->answer;
+	},
+	"a snapshot's xmin hides no row, however busy the leader is while it begins");
+
 # --- prepared transactions ---
 
 my %prepared;
@@ -175,5 +191,18 @@ $cluster->becomes([ $cluster->names ],
 $cluster->becomes([ $leader, grep { $_ ne $spare } $cluster->others($leader) ],
 	status_of($prepared{undone}), 'aborted', 'ROLLBACK PREPARED makes a transaction aborted');
 $cluster->becomes([ $cluster->names ], $unread, 0, 'readers pass decided transactions');
+
+# --- ids of another database ---
+
+$cluster->value($leader, 'SELECT pg_current_xact_id()', dbname => 'postgres');
+$client = shop($leader);
+my $elsewhere = $client->value($insert);
+$lost = $client->run('BEGIN', $insert);
+$cluster->start_again(fail_over());
+$cluster->in_database('postgres', sub { $cluster->lead($leader) });
+$cluster->value($leader, 'SELECT pg_current_xact_id()', dbname => 'postgres');
+is($cluster->value($leader, status_of($elsewhere), dbname => 'postgres'),
+	'unknown', 'a database in which ids are asked for denies no commit of another');
+is(as_shop($leader, status_of($lost)), 'aborted', 'an id that no database has committed is denied');
 
 done_testing();

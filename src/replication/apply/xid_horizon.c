@@ -42,7 +42,7 @@ raft_batch_reach_xids(const RaftBatch *batch)
 		if (batch->entries[i].skipped_by == 0 && find_segment(&batch->entries[i].entry, &segment))
 			highest = Max(highest, raft_xid_segment_id(&segment));
 	}
-	raft_xids_reach(highest);
+	(void) raft_xids_reach(highest);
 }
 
 void

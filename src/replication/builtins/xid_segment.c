@@ -45,7 +45,7 @@ raft_xid_segment_append(StringInfo out, int flags, uint64 id, uint64 horizon)
 }
 
 void
-raft_xid_segment_encode(StringInfo out, bool is_committing)
+raft_xid_segment_encode(RaftGroup *group, StringInfo out, bool is_committing)
 {
 	TransactionId xid = GetTopTransactionId();
 	TransactionId *children;
@@ -58,7 +58,7 @@ raft_xid_segment_encode(StringInfo out, bool is_committing)
 
 	if (!raft_xids_are_named())
 		return;
-	id = raft_xids_own_id();
+	id = raft_xids_own_id(group);
 
 	/*
 	 * The xmin of our last MVCC snapshot is a little old, but a new one would cost each commit
@@ -98,7 +98,10 @@ raft_xid_segment_apply(RaftSeenXids *seen, const RaftSegment *segment)
 
 	seen->horizon = Max(seen->horizon, horizon);
 	if ((flags & RAFT_XID_SHOWN) != 0 && seen->first_shown == 0)
+	{
 		seen->first_shown = id;
+		raft_xids_note_use();
+	}
 	if ((flags & RAFT_XID_UNDECIDED) != 0)
 		return;
 	if (seen->committed.data == NULL)

@@ -9,6 +9,7 @@
 #define RAFT_BUILTINS_XID_SEGMENT_H
 
 #include "replication/writeset/segments.h"
+#include "server/group/group.h"
 #include "server/tables/applied.h"
 
 /* The flags of a RAFT_SEGMENT_XID. */
@@ -26,7 +27,7 @@ extern void raft_xid_segment_append(StringInfo out, int flags, uint64 id, uint64
  * Appends the RAFT_SEGMENT_XID of the current transaction, if raft_xids_are_named().  Without
  * "is_committing", it only tells followers the id that their transactions must reach.
  */
-extern void raft_xid_segment_encode(StringInfo out, bool is_committing);
+extern void raft_xid_segment_encode(RaftGroup *group, StringInfo out, bool is_committing);
 
 /* Returns the id in a RAFT_SEGMENT_XID.  Raises ERROR 08P01 if it is too short. */
 extern uint64 raft_xid_segment_id(const RaftSegment *segment);

@@ -65,13 +65,14 @@ static bool is_requested = false;
 static uint64 shown = 0;
 
 /*
- * What a leader keeps in shared memory about the transaction ids that SQL sees.  It is set up by
- * raft_xids_take_over(), and used throughout the term.
+ * What a node keeps in shared memory about the transaction ids that SQL sees.  It is set up by
+ * raft_xids_load(), and for each term as the leader by raft_xids_take_over().
  */
 struct RaftXids
 {
 	/*
-	 * The term for which the other fields are valid, or 0.  It is written after them.
+	 * The term for which "floor" and the fields below it are valid, or 0.  It is written after
+	 * them.
 	 */
 	pg_atomic_uint64 term;
 
@@ -79,6 +80,9 @@ struct RaftXids
 	 * Copy of raft.applied.xid_epochs: SQL sees this server's full xids plus this many times 2^32.
 	 */
 	pg_atomic_uint64 epochs;
+
+	/* 1 if the applier has seen no transaction that has asked for its id. */
+	pg_atomic_uint32 is_unused;
 
 	/*
 	 * Copy of raft.applied.next_xid, which is beyond the transaction ids that earlier leaders have
@@ -99,6 +103,7 @@ shmem_init(void *memory)
 
 	pg_atomic_init_u64(&xids->term, 0);
 	pg_atomic_init_u64(&xids->epochs, 0);
+	pg_atomic_init_u32(&xids->is_unused, 0);
 	pg_atomic_init_u64(&xids->floor, 0);
 	pg_atomic_init_u64(&xids->first, 0);
 	pg_atomic_init_u64(&xids->reserved, 0);
@@ -113,11 +118,31 @@ static void
 reset_xids(RaftGroup *group)
 {
 	pg_atomic_write_u64(&group->xids->term, 0);
+	pg_atomic_write_u32(&group->xids->is_unused, 0);
 }
 
 const RaftGroupPart raft_xids_part = {
 	.pointer = offsetof(RaftGroup, xids),.size = sizeof(RaftXids),.init = shmem_init,.reset = reset_xids
 };
+
+void
+raft_xids_load(RaftGroup *group, const RaftApplied *applied)
+{
+	pg_atomic_write_u64(&group->xids->epochs, applied->xid_epochs);
+	pg_atomic_write_u32(&group->xids->is_unused, applied->xids_complete == 0);
+}
+
+void
+raft_xids_note_use(void)
+{
+	pg_atomic_write_u32(&raft_group_require()->xids->is_unused, 0);
+}
+
+bool
+raft_xids_are_unused(RaftGroup *group)
+{
+	return group != NULL && pg_atomic_read_u32(&group->xids->is_unused) != 0;
+}
 
 bool
 raft_xids_are_ready(RaftGroup *group)
@@ -171,6 +196,12 @@ raft_xids_bound(const RaftApplied *applied)
 	return Max(applied->next_xid, next_visible_id(applied->xid_epochs));
 }
 
+bool
+raft_xids_are_out_of_reach(const RaftApplied *applied)
+{
+	return next_visible_id(applied->xid_epochs) + FOLLOW_DISTANCE < applied->xid_horizon;
+}
+
 void
 raft_xids_set_requested(void)
 {
@@ -185,10 +216,8 @@ raft_xids_are_requested(void)
 }
 
 uint64
-raft_xids_own_id(void)
+raft_xids_own_id(RaftGroup *group)
 {
-	RaftGroup  *group = raft_group_require_data("COMMIT");
-
 	return U64FromFullTransactionId(GetTopFullTransactionId()) +
 		(pg_atomic_read_u64(&group->xids->epochs) << 32);
 }
@@ -270,7 +299,7 @@ raft_xids_encode(RaftGroup *group, StringInfo out)
 	(void) GetTopTransactionId();
 	pq_sendint64(out, next_visible_id(pg_atomic_read_u64(&group->xids->epochs)));
 	raft_segment_end(out, begin);
-	raft_xid_segment_encode(out, true);
+	raft_xid_segment_encode(group, out, true);
 }
 
 uint64
@@ -313,17 +342,22 @@ raft_xids_follow(uint64 next)
 	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, raft_threshold(FOLLOW_DISTANCE));
 }
 
-void
+bool
 raft_xids_reach(uint64 id)
 {
 	MemoryContext context = CurrentMemoryContext;
+	uint64		epochs = pg_atomic_read_u64(&raft_group_require()->xids->epochs);
+	uint64		next = next_visible_id(epochs);
+	bool		has_reached;
 
-	if (next_visible_id(0) >= id)
-		return;
+	/* The applier calls this for each batch, so begin no transaction in vain. */
+	if (next >= id || id - next > MAX_DISTANCE)
+		return next >= id;
 	StartTransactionCommand();
-	(void) consume_up_to(id, raft_xids_offset(NULL) >> 32, 1);
+	has_reached = consume_up_to(id, epochs, 1);
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
+	return has_reached;
 }
 
 /*

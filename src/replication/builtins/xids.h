@@ -18,6 +18,15 @@
 /* Describes this module's part of a group's shared memory. */
 extern const RaftGroupPart raft_xids_part;
 
+/* Sets that part up from the row of raft.applied.  The applier calls this before it applies entries. */
+extern void raft_xids_load(RaftGroup *group, const RaftApplied *applied);
+
+/* Records that an entry's transaction has asked for its id. */
+extern void raft_xids_note_use(void);
+
+/* Returns true if the group's applier has seen no such entry.  Returns false for NULL. */
+extern bool raft_xids_are_unused(RaftGroup *group);
+
 /*
  * Appends a RAFT_SEGMENT_NEXT_XID to the entry of the current transaction.  It holds the id that
  * pg_current_xact_id() would return for the leader's next transaction, so that later leaders can
@@ -25,8 +34,8 @@ extern const RaftGroupPart raft_xids_part;
  */
 extern void raft_xids_encode(RaftGroup *group, StringInfo out);
 
-/* Returns the visible id of the current transaction, which writes on the leader. */
-extern uint64 raft_xids_own_id(void);
+/* Returns the visible id of the current transaction, which gets an xid if it has none. */
+extern uint64 raft_xids_own_id(RaftGroup *group);
 
 /*
  * Records that the current transaction has asked for its id, as by pg_current_xact_id().  Does
@@ -72,6 +81,12 @@ extern uint64 raft_xids_decode(const RaftSegment *segment);
 extern uint64 raft_xids_bound(const RaftApplied *applied);
 
 /*
+ * Returns true if this node has not been able to follow the leader's xid counter.  The xmin of its rows is
+ * then lower than their transactions' ids.
+ */
+extern bool raft_xids_are_out_of_reach(const RaftApplied *applied);
+
+/*
  * Advances this server's xid counter to "next", the leader's next transaction id as SQL sees it,
  * by using up xids.  Does nothing if the counter is less than FOLLOW_DISTANCE or more than
  * MAX_DISTANCE behind, or if "next" is too close to xid wraparound on this server.  The applier
@@ -80,10 +95,10 @@ extern uint64 raft_xids_bound(const RaftApplied *applied);
 extern void raft_xids_follow(uint64 next);
 
 /*
- * Uses up xids so that this server's next transaction has at least this visible id, unless that is
- * as far away as raft_xids_follow() refuses.  Call this outside a transaction.
+ * Uses up xids so that this server's next transaction has at least this visible id.  Returns false if
+ * that is as far away as raft_xids_follow() refuses.  Call this outside a transaction.
  */
-extern void raft_xids_reach(uint64 id);
+extern bool raft_xids_reach(uint64 id);
 
 /*
  * Prepares this node to lead in a term, by making sure that pg_current_xact_id() returns higher

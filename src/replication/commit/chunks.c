@@ -374,7 +374,7 @@ raft_chunks_finish(void)
 	raft_chunk_encode(end, sender->next);
 	resetStringInfo(data);
 	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) end, RAFT_CHUNK_HEAD);
-	raft_xid_segment_encode(data, true);	/* for those who do not read the chunks */
+	raft_xid_segment_encode(sender->group, data, true); /* for those who do not read the chunks */
 }
 
 void

@@ -217,8 +217,8 @@ send_portion(Relation table, RaftTableWrites *writes)
 		return;
 	innermost = raft_capture_innermost_xid();
 	is_encoding = true;
-	if (raft_chunks_size() == 0)
-		raft_xid_segment_encode(&raft_chunks_stream()->data, false);	/* for parallel appliers */
+	if (raft_chunks_size() == 0)	/* for parallel appliers */
+		raft_xid_segment_encode(raft_group_require_data("COMMIT"), &raft_chunks_stream()->data, false);
 	if (send_definitions())
 		send_rows(table, writes);
 	is_encoding = false;

@@ -24,6 +24,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgwriter.h"
+#include "replication/builtins/xids.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/applied_index.h"
@@ -366,6 +367,9 @@ lock_commits_out(RaftGroup *group)
 
 /* --- the transaction --- */
 
+/* We first allow for this many transactions of the leader until the source takes its snapshot. */
+#define XID_MARGIN		20000
+
 /*
  * Publishes the Raft snapshot's log index, the number of its tables, and the total size of its
  * relations ("items") in shared memory, for the monitoring views.
@@ -486,22 +490,40 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	List	   *roles;
 	RaftGroupInstalled *description;
 	RaftSeenXids seen = {.has_gap = true};
+	uint64		next_xid;
 
 	raft_assert(!group->is_witness);
 	raft_twophase_hooks->before_install(group);
-	seen.horizon = raft_source_reach_xids();
-	StartTransactionCommand();
-	PushActiveSnapshot(GetTransactionSnapshot());
-	lock_commits_out(group);
-	stored = raft_applied_index_read(&before, &least);
-	least = Max(request->least, Max(least, raft_group_visible(group)));
+	next_xid = raft_source_next_xid(&seen.horizon);
 
 	/*
-	 * Require the source to have applied the last raft_skip() that we know of.  Otherwise it might
-	 * have executed an entry that the group has decided to skip.
+	 * Our rows need an xmin of at least their transactions' ids on the leader.  But we must choose
+	 * our xid before the source takes its snapshot, so we begin again if the leader has passed it
+	 * by then.
 	 */
-	least = Max(least, raft_skips_last_entry());
-	state = raft_source_take(group, source, least);
+	for (uint64 margin = XID_MARGIN;; margin *= 2)
+	{
+		bool		has_reached = seen.horizon != 0 && raft_xids_reach(next_xid + margin);
+
+		StartTransactionCommand();
+		PushActiveSnapshot(GetTransactionSnapshot());
+		lock_commits_out(group);
+		stored = raft_applied_index_read(&before, &least);
+		least = Max(request->least, Max(least, raft_group_visible(group)));
+
+		/*
+		 * Require the source to have applied the last raft_skip() that we know of.  Otherwise it
+		 * might have executed an entry that the group has decided to skip.
+		 */
+		least = Max(least, raft_skips_last_entry());
+		raft_injection_point("snapshot_locked");
+		state = raft_source_take(group, source, least);
+		next_xid = state->applied.next_xid;
+		if (!has_reached || raft_xids_own_id(group) >= next_xid)
+			break;
+		raft_source_release();
+		AbortCurrentTransaction();
+	}
 	index = state->applied.index;
 	raft_assert(index >= least);
 	check_open_chunks(group, state, request->least);

@@ -11,7 +11,6 @@
 #include "replication/snapshot/source.h"
 
 #include "libpq/crypt.h"
-#include "replication/builtins/xids.h"
 #include "replication/order/applied_index.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
@@ -43,12 +42,6 @@ await_offer(RaftGroup *group, RaftIndex applied)
 					 raft_snapshot_timeout_ms / 2);
 	PQclear(raft_remote_query(query));
 }
-
-/*
- * A transaction cannot get a higher xid once it has begun, so we must choose ours before the source
- * takes its snapshot.  We allow for this many transactions of the leader in between.
- */
-#define XID_MARGIN		20000
 
 /*
  * The columns that describe an entry of the source's log.  parse_base() expects them at the
@@ -159,18 +152,17 @@ check_same_definitions(const RaftGroupMember *source)
 }
 
 uint64
-raft_source_reach_xids(void)
+raft_source_next_xid(uint64 *horizon)
 {
 	/* SQL version 1.0 has no such column. */
 	PGresult   *row = raft_remote_query("SELECT next_xid, coalesce(pg_catalog.to_jsonb(a) OPERATOR"
 										"(pg_catalog.->>) 'xid_horizon', '0')"
 										" FROM " RAFT_SCHEMA ".applied a");
-	uint64		horizon = raft_remote_number(row, 0, 1);
+	uint64		next = raft_remote_number(row, 0, 0);
 
-	if (horizon != 0)
-		raft_xids_reach(raft_remote_number(row, 0, 0) + XID_MARGIN);
+	*horizon = raft_remote_number(row, 0, 1);
 	PQclear(row);
-	return horizon;
+	return next;
 }
 
 RaftSourceState *

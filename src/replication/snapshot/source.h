@@ -30,11 +30,8 @@ typedef struct RaftSourceState
 	bool		has_catalogs;
 } RaftSourceState;
 
-/*
- * Uses up xids, so that the rows of the coming snapshot get an xmin beyond their transactions' ids on
- * the leader.  Returns the source's horizon of transaction ids, or 0.  Call this outside a transaction.
- */
-extern uint64 raft_source_reach_xids(void);
+/* Returns the source's raft.applied.next_xid, and sets *horizon to its xid_horizon or 0. */
+extern uint64 raft_source_next_xid(uint64 *horizon);
 
 /*
  * Waits until the source has applied the log up to "least", starts a transaction there that keeps

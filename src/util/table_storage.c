@@ -11,8 +11,8 @@
  *	  lock against writers    new files   rows   indexes    lock against readers   commit
  *	  |-------------------------- hours, perhaps ----------|------ moments ------|
  *
- * Rows are stored as frozen, as by COPY with FREEZE under the same condition.  So a transaction
- * whose MVCC snapshot is older than the commit sees the new rows, not an empty table.
+ * Rows are stored as frozen, as by COPY with FREEZE under the same condition.  So an MVCC snapshot
+ * that is older than the commit sees the new rows; replication/apply/readers.c refuses its queries.
  *
  * The rows come from a table with the same constraints.  So we only check uniqueness again, by
  * building the indexes after the rows have been inserted, and no triggers are fired.

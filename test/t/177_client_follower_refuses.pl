@@ -30,6 +30,43 @@ sub code
 	return RaftClient::code_of($cluster->client($name, user => $user)->query($sql));
 }
 
+# --- tables whose rows were replaced after a transaction's snapshot ---
+
+$cluster->define(
+	q{CREATE TABLE ledger (id int PRIMARY KEY); INSERT INTO ledger VALUES (0);
+	CREATE MATERIALIZED VIEW summary AS TABLE item; GRANT ALL ON ledger, summary TO shop});
+my $report = $cluster->client($follower, user => 'shop');
+
+# Returns the SQLSTATEs of queries in a transaction of the follower that is older than the change.
+sub codes_after
+{
+	my ($change, @queries) = @_;
+
+	$report->run('BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT', 'SAVEPOINT s');
+	ref $change ? $change->() : $cluster->define($change);
+	my @codes = map { RaftClient::code_of($report->query("ROLLBACK TO s; $_")) || 'ok' } @queries;
+	$report->run('ROLLBACK');
+	return "@codes";
+}
+is( codes_after(
+		'BEGIN; INSERT INTO ledger VALUES (1); CLUSTER ledger USING ledger_pkey; COMMIT',
+		'TABLE ledger',
+		'COPY ledger TO STDOUT',
+		'TABLE item'),
+	'40001 40001 ok',
+	'an older transaction cannot read a table that was written and clustered, but can read others');
+is(codes_after('CLUSTER ledger; GRANT SELECT ON ledger TO PUBLIC', 'TABLE ledger'),
+	'ok', 'an older transaction can read a table that was only clustered');
+is(codes_after('REFRESH MATERIALIZED VIEW summary', 'TABLE summary'),
+	'ok', 'an older transaction can read a refreshed view, as on a standby');
+is( codes_after(
+		sub { $cluster->value($follower, "SELECT raft_repair('$leader')") // die 'no repair' },
+		'TABLE item', 'SELECT FROM pg_class'),
+	'40001 ok',
+	'an older transaction cannot read the rows of a Raft snapshot');
+is($report->value('SELECT count(*) FROM ledger'), 2, 'a new transaction reads the replaced rows');
+$report->close;
+
 # --- what is refused ---
 
 my $serializable = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY';

@@ -13,16 +13,11 @@
  */
 #include "replication/apply/discard.h"
 
-#include "access/relation.h"
-#include "catalog/namespace.h"
-#include "catalog/pg_inherits.h"
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
 #include "replication/order/apply_state.h"
 #include "replication/snapshot/discarded_tables.h"
 #include "server/tables/applied.h"
-#include "util/table_storage.h"
-#include "utils/lsyscache.h"
 
 /* A table that an entry ahead of the applier lists in its RAFT_SEGMENT_OLD_TABLES. */
 typedef struct OldTable
@@ -34,8 +29,6 @@ typedef struct OldTable
 } OldTable;
 
 static List *old_tables = NIL;	/* the result of the last search, in TopMemoryContext */
-
-/* --- the applier --- */
 
 /* Returns the element of "old_tables" for this OID, which is added if necessary. */
 static OldTable *
@@ -121,43 +114,4 @@ raft_discard_emptied_after(RaftIndex index)
 			tables = lappend_oid(tables, table->oid);
 	}
 	return tables;
-}
-
-/* --- sessions --- */
-
-/*
- * Raises an ERROR if a query uses a table whose rows this node has discarded.  ExecInitNode() has opened
- * all tables that the plan may scan, including partitions.
- */
-void
-raft_discard_check_query(const EState *estate)
-{
-	for (Index i = 0; i < estate->es_range_table_size; i++)
-	{
-		if (estate->es_relations[i] != NULL)
-			raft_storage_check_complete(estate->es_relations[i]);
-	}
-}
-
-/*
- * Raises an ERROR if COPY TO would read a table whose rows this node has discarded.  We take the locks that
- * COPY is about to take.  From PostgreSQL 19 on, COPY can read all partitions.
- */
-void
-raft_discard_check_statement(const Node *statement)
-{
-	const CopyStmt *copy = (const CopyStmt *) statement;
-	Oid			named;
-
-	if (!IsA(statement, CopyStmt) || copy->is_from || copy->relation == NULL ||
-		!OidIsValid(named = RangeVarGetRelid(copy->relation, AccessShareLock, true)))
-		return;
-	foreach_oid(oid, get_rel_relkind(named) == RELKIND_PARTITIONED_TABLE ?
-				find_all_inheritors(named, AccessShareLock, NULL) : list_make1_oid(named))
-	{
-		Relation	table = relation_open(oid, NoLock);
-
-		raft_storage_check_complete(table);
-		relation_close(table, NoLock);
-	}
 }

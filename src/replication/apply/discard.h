@@ -10,7 +10,6 @@
 
 #include "raft_pg.h"
 
-#include "nodes/execnodes.h"
 #include "replication/apply/applier.h"
 
 /*
@@ -24,12 +23,5 @@ extern void raft_discard_tables_ahead(const Applier *applier);
  * the entry at "index".
  */
 extern List *raft_discard_emptied_after(RaftIndex index);
-
-/*
- * These raise ERROR 40001 if a query that has just been started, or a COPY TO that is about to start, uses
- * a table whose rows this node has discarded.
- */
-extern void raft_discard_check_query(const EState *estate);
-extern void raft_discard_check_statement(const Node *statement);
 
 #endif							/* RAFT_APPLY_DISCARD_H */

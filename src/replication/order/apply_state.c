@@ -12,6 +12,7 @@
  */
 #include "replication/order/apply_state.h"
 
+#include "access/xact.h"
 #include "storage/ipc.h"
 #include "util/threshold.h"
 
@@ -46,6 +47,7 @@ struct RaftApplying
 	pg_atomic_uint64 skips_end;
 
 	pg_atomic_uint32 checks_roles;	/* nonzero if the applier is to look for unused roles */
+	pg_atomic_uint64 frozen_by; /* highest full xid of raft_applying_note_frozen(), or 0 */
 
 	/* Set by raft_applying_advance().  They only serve an estimate, so readers take no lock. */
 	pg_atomic_uint64 advanced_at;	/* time of the last call */
@@ -81,6 +83,7 @@ shmem_init(void *memory)
 	pg_atomic_init_u32(&applying->failed_attempts, 0);
 	pg_atomic_init_u64(&applying->skips_end, 0);
 	pg_atomic_init_u32(&applying->checks_roles, 0);
+	pg_atomic_init_u64(&applying->frozen_by, 0);
 	pg_atomic_init_u64(&applying->advanced_at, 0);
 	applying->recent = applying->earlier = (Work) {0};
 	applying->chunk_bytes = 0;
@@ -264,4 +267,30 @@ raft_applying_acquire(RaftGroup *group)
 	pg_atomic_write_u64(&group->applying->since, my_since);
 	Assert(pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_WANTED);
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_SNAPSHOT);
+}
+
+void
+raft_applying_note_frozen(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionId());
+	uint64		old = 0;
+
+	while (group != NULL && old < xid)
+		(void) pg_atomic_compare_exchange_u64(&group->applying->frozen_by, &old, xid);
+}
+
+bool
+raft_applying_froze_since(RaftGroup *group, TransactionId xmin)
+{
+	uint64		xid = pg_atomic_read_u64(&group->applying->frozen_by);
+
+	if (xid == 0 || TransactionIdPrecedes((TransactionId) xid, xmin))
+		return false;
+	if (U64FromFullTransactionId(ReadNextFullTransactionId()) - xid <= PG_INT32_MAX)
+		return true;
+
+	/* The xid is so old that it has seemed to be in the future. */
+	(void) pg_atomic_compare_exchange_u64(&group->applying->frozen_by, &xid, 0);
+	return false;
 }

@@ -102,4 +102,12 @@ extern void raft_applying_release(RaftGroup *group);
 /* Sets whether the applier is to look for unused roles, and returns the previous value. */
 extern bool raft_applying_check_roles(RaftGroup *group, bool is_wanted);
 
+/* --- frozen rows (apply/readers.c) --- */
+
+/* Records that the current transaction replaces all rows of a table by frozen ones. */
+extern void raft_applying_note_frozen(void);
+
+/* Returns true if such a transaction may be invisible to an MVCC snapshot with this xmin. */
+extern bool raft_applying_froze_since(RaftGroup *group, TransactionId xmin);
+
 #endif							/* RAFT_ORDER_APPLY_STATE_H */

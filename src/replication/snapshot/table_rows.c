@@ -21,6 +21,7 @@
 #include "catalog/pg_largeobject_metadata.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/order/apply_state.h"
 #include "replication/snapshot/source_connection.h"
 #include "replication/writeset/decode.h"
 #include "server/tables/large_object_rows.h"
@@ -109,6 +110,7 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->oid));
 	check_format(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, table);
+	raft_applying_note_frozen();
 	raft_storage_load(table, read_row, &rows);
 	raft_context_leave(context);
 }

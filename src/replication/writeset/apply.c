@@ -24,6 +24,7 @@
 #include "replication/indexes/insert.h"
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "replication/order/apply_state.h"
 #include "replication/order/pressure.h"
 #include "replication/writeset/apply.h"
 #include "replication/writeset/decode.h"
@@ -194,6 +195,10 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 			raft_index_settings_use(decoded->settings, table, NULL);
 	}
 	target->options = decoded->is_frozen ? TABLE_INSERT_FROZEN : 0;
+
+	/* REFRESH MATERIALIZED VIEW shows its rows to older snapshots on any server. */
+	if (decoded->is_frozen && table->rd_rel->relkind != RELKIND_MATVIEW)
+		raft_applying_note_frozen();
 	target->will_prepare = targets->will_prepare;
 	begin_target(target, table);
 	targets->open = lappend(targets->open, target);

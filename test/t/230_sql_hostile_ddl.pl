@@ -115,6 +115,11 @@ is( $cluster->value(
 	),
 	'AAAA',
 	'the capture triggers stay enabled');
+like(
+	by_alice("ALTER TABLE u $_ TRIGGER ALL, ADD ref int REFERENCES t"),
+	qr/permission denied: "RI_ConstraintTrigger\w+" is a system trigger/,
+	"$_ TRIGGER ALL is refused to the owner beside a table's first foreign key")
+  foreach qw(DISABLE ENABLE);
 my $capture = $cluster->value($leader,
 	q{SELECT min(tgname::text) FROM pg_trigger WHERE tgrelid = 'app.t'::regclass});
 like(

@@ -38,6 +38,9 @@
 #include "utils/acl.h"
 #include "utils/evtcache.h"
 
+/* The table for which the running statement's TRIGGER ALL was changed to TRIGGER USER, if any. */
+static Oid	spared_table = InvalidOid;
+
 /* Returns a list of the table's internal triggers (Form_pg_trigger), without locking the table. */
 static List *
 internal_triggers(Oid table)
@@ -137,9 +140,7 @@ switches_all(const AlterTableCmd *command)
  * Only superusers may enable or disable internal triggers, so the capture triggers would make the
  * statement fail for the table's owner.  So we return true if the user is no superuser, and the
  * table has no other internal triggers; USER then does what ALL would do without raft_pg.  If the
- * table has other internal triggers, PostgreSQL refuses the statement, as it would anyway.  The
- * substitution makes one difference: if the same statement adds the table's first foreign key,
- * PostgreSQL would refuse it too, whereas we let it succeed and leave the new trigger as it is.
+ * table has other internal triggers, PostgreSQL refuses the statement, as it would anyway.
  */
 static bool
 must_spare_capture(Node *statement)
@@ -177,6 +178,40 @@ switch_user_triggers(const PlannedStmt *original)
 				command->subtype == AT_EnableTrigAll ? AT_EnableTrigUser : AT_DisableTrigUser;
 	}
 	return planned;
+}
+
+/*
+ * Raises an ERROR if a new internal trigger, such as that of a foreign key, is on spared_table.
+ * ALTER TABLE adds constraints first, so EnableDisableTrigger() would have raised this error.
+ */
+static void
+check_not_spared(Oid trigger)
+{
+	Form_pg_trigger form = RAFT_FORM(pg_trigger, raft_altered_tuple(TriggerRelationId, trigger));
+
+	if (form->tgrelid == spared_table && !raft_is_capture(form->tgfoid))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied: \"%s\" is a system trigger", NameStr(form->tgname))));
+}
+
+/* Executes the result of switch_user_triggers(). */
+static void
+run_sparing(const RaftUtility *call)
+{
+	AlterTableStmt *statement = (AlterTableStmt *) call->planned->utilityStmt;
+	Oid			outer_table = spared_table;
+
+	spared_table = RangeVarGetRelid(statement->relation, NoLock, true);
+	PG_TRY();
+	{
+		raft_utility_next(call);
+	}
+	PG_FINALLY();
+	{
+		spared_table = outer_table;
+	}
+	PG_END_TRY();
 }
 
 /* --- statements that drop a table, or turn it into a view --- */
@@ -331,7 +366,10 @@ raft_triggers_utility(const RaftUtility *call)
 		if (!XactReadOnly)
 			without_triggers = drop_capture_triggers(statement);
 	}
-	raft_utility_next(&changed);
+	if (changed.planned == call->planned)
+		raft_utility_next(call);
+	else
+		run_sparing(&changed);
 	if (without_triggers != NIL)
 		CommandCounterIncrement();
 	foreach_oid(table, without_triggers)
@@ -365,6 +403,9 @@ raft_triggers_object_access(ObjectAccessType access, Oid class_id, Oid object_id
 
 	if (class_id != TriggerRelationId || (access != OAT_POST_CREATE && access != OAT_POST_ALTER))
 		return;
+	if (OidIsValid(spared_table) && access == OAT_POST_CREATE &&
+		((const ObjectAccessPostCreate *) arg)->is_internal)
+		check_not_spared(object_id);
 	if (access == OAT_POST_CREATE ? ((const ObjectAccessPostCreate *) arg)->is_internal :
 		((const ObjectAccessPostAlter *) arg)->is_internal)
 		return;

@@ -1,7 +1,7 @@
 # Followers apply statements that change hundreds of similar rows, and index them correctly if an
 # index's function reads a table that the same transaction has replaced.
 #
-# Corrupts indexes: a primary key gets a duplicate.
+# Corrupts indexes: primary keys get duplicates.
 
 use strict;
 use warnings;
@@ -80,6 +80,24 @@ is( after(
 		q{SELECT string_agg(seen::text, ' ' ORDER BY seen) FROM tag WHERE name = 'a'}),
 	'{1,9} {2,9}',
 	'followers update each of two duplicates once, although their checksums are equal');
+
+# Rows that differ only in an array, and of which the followers know: their own indexes are sound.
+$app->value('CREATE TABLE twin (id int PRIMARY KEY, seen int[])');
+my $twins = q{SELECT string_agg(id || seen::text, ' ' ORDER BY id, seen) FROM twin};
+my $leader_checks = q{UPDATE pg_index SET indisunique = %s WHERE indrelid = 'twin'::regclass;
+	ALTER TABLE twin SET (fillfactor = 100)};
+$cluster->secretly($leader, sprintf $leader_checks, 'false');
+$app->value('INSERT INTO twin SELECT id, ARRAY[n] FROM generate_series(1, 4) id, generate_series(1, 2) n');
+$cluster->secretly($leader, sprintf $leader_checks, 'true');
+is( after(
+		q{DELETE FROM twin WHERE id = 1; INSERT INTO twin VALUES (1, '{1}');
+		UPDATE twin SET seen = seen || 9 WHERE id = 2}, $twins) . $cluster->repairs,
+	'1{1} 2{1,9} 2{2,9} 3{1} 3{2} 4{1} 4{2}',
+	'followers need no repair if both of two such duplicates are deleted or overwritten');
+$app->value(q{DELETE FROM twin WHERE (id, seen) IN ((3, '{1}'::int[]), (4, '{2}'))});
+is(everywhere($twins), '1{1} 2{1,9} 2{2,9} 3{2} 4{1}',
+	'all nodes keep the same one of two such duplicates');
+like($cluster->repairs, qr/\S/, 'followers that cannot tell the duplicates apart repair themselves');
 
 end_unless_extra();
 

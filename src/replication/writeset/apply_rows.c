@@ -66,6 +66,13 @@ report_missing(RaftTarget *target, const char *key)
 					  psprintf("There is no row with %s, or it has other values.", key));
 }
 
+/* Raises ERROR 55R02 for twins (search.h).  After a repair, this node has the leader's choice. */
+static void
+report_twins(RaftTarget *target)
+{
+	report_difference(target, "Two rows have the same key, and it is not known which one has changed.");
+}
+
 /* --- rows --- */
 
 /*
@@ -254,6 +261,8 @@ change_found(RaftTarget *target, const RaftWanted *wanted)
 	if (raft_is_current_xid(HeapTupleHeaderGetXmin(row)) &&
 		HeapTupleHeaderGetCmin(row) == GetCurrentCommandId(false))
 		CommandCounterIncrement();
+	if (!raft_search_note_change(target->search, wanted, target->found))
+		report_twins(target);
 	if (wanted->operation == RAFT_ROW_REPLACED)
 		replace_found(target, wanted);
 	else if (wanted->operation == RAFT_ROW_UPDATED)
@@ -428,6 +437,8 @@ end_unindexed(RaftTarget *target, RaftRowOperation operation)
 void
 raft_target_end_search(RaftTarget *target)
 {
+	if (raft_search_has_twins(target->search))
+		report_twins(target);
 	raft_search_restart(target->search, target->found);
 
 	/*

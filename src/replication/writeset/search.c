@@ -127,6 +127,12 @@ struct RaftSearch
 	Snapshot	snapshot;		/* the MVCC snapshot of table_scan */
 	TupleTableSlot *candidate;	/* the current row of table_scan, for is_candidate() */
 
+	/* For raft_search_note_change(). */
+	bool		knows_duplicates;	/* has_duplicates is valid */
+	bool		has_duplicates; /* this node has reported a duplicate in the index */
+	List	   *twins;			/* TIDs (ItemPointer) of rows that the leader may have meant */
+	Bitmapset  *twin_columns;	/* positions of the columns in which such rows have differed */
+
 	/* For count_page(). */
 	BlockNumber page;			/* the page of table_scan's current row */
 	int64		n_pages;		/* pages that were read in search of the current row */
@@ -742,4 +748,104 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 		MemoryContextReset(search->postponed_context);
 	}
 	return NULL;
+}
+
+/* --- rows with the same key and the same checksum --- */
+
+/*
+ * Returns true if another row may have this row's key and checksum, and yet other values.  Looking
+ * for it would slow down most updates, so we do that only if the index is known to have duplicates.
+ */
+static bool
+may_have_twin(RaftSearch *search, TupleTableSlot *row)
+{
+	for (int i = 0; !search->knows_duplicates && i < search->sent->n; i++)
+	{
+		const RaftDecodedColumn *column = &search->sent->of[i];
+
+		if (column->is_key || row->tts_isnull[column->index] ||
+			!raft_value_is_abridged(column->codec, row->tts_values[column->index]))
+			continue;
+		search->knows_duplicates = true;
+		search->has_duplicates = has_unique_index(search) &&
+			raft_task_exists(RAFT_TASK_REINDEX, RelationGetRelid(search->index), true);
+	}
+	return search->has_duplicates;
+}
+
+/* Returns the positions of the columns in which two rows with the same checksum differ. */
+static Bitmapset *
+differing_columns(const RaftSearch *search, const TupleTableSlot *a, const TupleTableSlot *b)
+{
+	Bitmapset  *columns = NULL;
+
+	for (int i = 0; i < search->sent->n; i++)
+	{
+		int			at = search->sent->of[i].index;
+
+		if (!a->tts_isnull[at] && !b->tts_isnull[at] &&
+			!raft_value_is_same(search->sent->of[i].codec, a->tts_values[at], b->tts_values[at]))
+			columns = bms_add_member(columns, at);
+	}
+	return columns;
+}
+
+/* Removes a row from search->twins, and returns true if it was there. */
+static bool
+forget_twin(RaftSearch *search, ItemPointer tid)
+{
+	foreach_ptr(ItemPointerData, twin, search->twins)
+	{
+		if (!ItemPointerEquals(twin, tid))
+			continue;
+		search->twins = list_delete_ptr(search->twins, twin);
+		return true;
+	}
+	return false;
+}
+
+bool
+raft_search_note_change(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	MemoryContext context;
+	TupleTableSlot *other;
+	bool		is_twin;
+	int			at = -1;
+
+	if (!may_have_twin(search, found))
+		return true;
+	context = MemoryContextSwitchTo(search->context);
+	other = table_slot_create(search->table, NULL);
+	is_twin = forget_twin(search, &found->tts_tid);
+	for (IndexScanDesc scan = raft_search_scan(search, wanted);
+		 index_getnext_slot(scan, ForwardScanDirection, other);)
+	{
+		Bitmapset  *columns;
+
+		if (ItemPointerEquals(&other->tts_tid, &found->tts_tid) || !has_key(search, other, wanted) ||
+			(columns = differing_columns(search, found, other)) == NULL)
+			continue;
+		is_twin = true;
+		(void) forget_twin(search, &other->tts_tid);
+		search->twins = lappend(search->twins, memcpy(palloc(sizeof(ItemPointerData)),
+													  &other->tts_tid, sizeof(ItemPointerData)));
+		search->twin_columns = bms_join(search->twin_columns, columns);
+	}
+	ExecDropSingleTupleTableSlot(other);
+	MemoryContextSwitchTo(context);
+
+	/* Which twin gets which change does not matter if nothing remains in which they differ. */
+	while (is_twin && wanted->operation != RAFT_ROW_DELETED &&
+		   (at = bms_next_member(search->twin_columns, at)) >= 0)
+	{
+		if (wanted->operation != RAFT_ROW_UPDATED || wanted->unchanged[at])
+			return false;
+	}
+	return true;
+}
+
+bool
+raft_search_has_twins(const RaftSearch *search)
+{
+	return search->twins != NIL;
 }

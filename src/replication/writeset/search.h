@@ -60,6 +60,18 @@ extern void raft_search_skip_new_rows(RaftSearch *search);
  */
 extern bool raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found);
 
+/*
+ * A corrupt index may have let in "twins", rows that differ only in values whose contents are not
+ * in the checksum.  We cannot know which one the leader has changed, unless it has changed all.
+ *
+ * Call raft_search_note_change() before changing a row that was found.  It returns false if the
+ * result would depend on the choice.  After a table's last change, raft_search_has_twins() returns
+ * true if some twin of a changed row is unchanged.
+ */
+extern bool raft_search_note_change(RaftSearch *search, const RaftWanted *wanted,
+									TupleTableSlot *found);
+extern bool raft_search_has_twins(const RaftSearch *search);
+
 /* Returns the number of postponed changes whose rows raft_search_next() has not found yet. */
 extern int64 raft_search_postponed(const RaftSearch *search);
 

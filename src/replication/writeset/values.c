@@ -452,3 +452,10 @@ raft_value_checksum(uint32 checksum, const RaftCodec *codec, Datum value, bool i
 	}
 	return murmurhash32(murmurhash32(checksum ^ (uint32) bits) + 1 + (uint32) (bits >> 32));
 }
+
+bool
+raft_value_is_abridged(const RaftCodec *codec, Datum value)
+{
+	return codec->kind != RAFT_KIND_PLAIN ||
+		(codec->length == -1 && toast_raw_datum_size(value) - VARHDRSZ > raft_threshold(CHECKSUM_BYTES));
+}

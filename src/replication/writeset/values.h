@@ -116,4 +116,7 @@ extern uint32 raft_value_hash(const RaftCodec *codec, Datum value, bool is_rough
  */
 extern uint32 raft_value_checksum(uint32 checksum, const RaftCodec *codec, Datum value, bool is_null);
 
+/* Returns true if raft_value_checksum() ignores the contents of this value. */
+extern bool raft_value_is_abridged(const RaftCodec *codec, Datum value);
+
 #endif							/* RAFT_WRITESET_VALUES_H */

@@ -29,10 +29,12 @@
 #include "membership/membership.h"
 #include "miscadmin.h"
 #include "replication/order/applied_index.h"
+#include "replication/roles/describe.h"
 #include "server/instance/startstop.h"
 #include "server/log/log.h"
 #include "server/tables/applied.h"
 #include "util/assert.h"
+#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 
 /*
@@ -69,17 +71,36 @@ changes_rows(XLogReaderState *reader)
 
 /*
  * Returns true if a promoted base backup may still join with its data after a write to this table.
- * We ignore the tables that a server writes by itself: planner statistics, raft_pg's own tables,
- * and pg_shseclabel, where raft_pg labels the database.  All of pg_shseclabel is exempt, so a
- * changed security label of a role goes unnoticed, although those are replicated.  TOAST tables are
- * ignored because they change only together with their main tables.
+ * We ignore the tables that a server writes by itself: planner statistics and raft_pg's own tables.
+ * TOAST tables are ignored because they change only together with their main tables.
  */
 static bool
 is_harmless(Oid table)
 {
 	return table == StatisticRelationId || table == StatisticExtDataRelationId ||
-		table == SharedSecLabelRelationId || get_rel_relkind(table) == RELKIND_TOASTVALUE ||
+		get_rel_relkind(table) == RELKIND_TOASTVALUE ||
 		get_rel_namespace(table) == get_namespace_oid(RAFT_SCHEMA, false);
+}
+
+/*
+ * Returns true if the current WAL record, which changes pg_shseclabel, may concern another label
+ * than those that raft_pg sets by itself.  These are never removed on a clone.  A record need not
+ * have the provider, so we look at what its transaction has left in the catalog; if a later one
+ * has replaced that, it has a record of its own.
+ */
+static bool
+changes_users_label(XLogReaderState *reader)
+{
+	if (XLogRecGetRmid(reader) == RM_HEAP_ID &&
+		(XLogRecGetInfo(reader) & XLOG_HEAP_OPMASK) == XLOG_HEAP_DELETE)
+		return true;
+	foreach_tuple(row, raft_catalog_all(SharedSecLabelRelationId, NULL))
+	{
+		if (HeapTupleHeaderGetRawXmin(row->t_data) == XLogRecGetXid(reader) &&
+			!raft_is_own_label(row))
+			return true;
+	}
+	return false;
 }
 
 /*
@@ -104,7 +125,7 @@ check_record(XLogReaderState *reader)
 	table = raft_rel_file_relation(file);
 	if (!OidIsValid(table))
 		refuse_clone("A table was written, and then dropped or rewritten, after the promotion.");
-	if (!is_harmless(table))
+	if (table == SharedSecLabelRelationId ? changes_users_label(reader) : !is_harmless(table))
 		refuse_clone(psprintf("Table \"%s.%s\" was written after the promotion.",
 							  get_namespace_name(get_rel_namespace(table)), get_rel_name(table)));
 }

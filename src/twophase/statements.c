@@ -182,7 +182,10 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 				 errhint("Hand the leadership to a member that is not upgraded yet, or roll it back.")));
 	raft_twophase_encode_decision(entry, row->gid, resolution);
 	if (commits)
+	{
 		raft_in_doubt_encode_xid(entry, row);
+		raft_commit_encode_roles_index(group, entry);
+	}
 	(void) raft_sequences_encode(entry, NIL, NIL, false, has_ddl);	/* only for its lock */
 	raft_commit_locks_acquire(RAFT_COMMIT_LOCK_PLAIN, 0);
 	index = raft_commit_propose(group, &committer, entry, commits ? row->padding : 0, has_ddl);
@@ -192,6 +195,8 @@ propose_decision(RaftGroup *group, const RaftInDoubt *row, bool commits, uint64 
 			ereport(ERROR, (errmsg("the group has skipped the entry of %s", name_of(noted))));
 		return;
 	}
+	if (resolution == RAFT_COMMITS_DDL)
+		raft_other_logs_note_change(index);
 	raft_failover_slot_hooks.mark(index, index, RAFT_EVENTS_AS_LOGGED, row->local_prepared, row->padding);
 	FinishPreparedTransaction(row->gid, true);
 	raft_assert(TransactionIdDidCommit(row->local_prepared));	/* the xid that the log has */

@@ -263,5 +263,14 @@ like(
 	$cluster->client('f')->query(join_call('f'))->{error}{D},
 	qr/Table "public.early" was written after the promotion/,
 	'a clone that was written is refused');
+$cluster->node('f')->stop;
+
+# No provider of labels is loaded, so we write the catalog.
+run(promoted('g'),
+	q{SET raft_pg.local_writes = on; INSERT INTO pg_shseclabel VALUES (10, 1260, 'anon', 'MASKED')});
+like(
+	$cluster->client('g')->query(join_call('g'))->{error}{D},
+	qr/pg_shseclabel" was written after the promotion/,
+	'a clone on which a role has got a security label is refused');
 
 done_testing();

@@ -399,6 +399,28 @@ while_held(
 catch_up($follower, 'app');
 is(ask($follower, 'app', 'TABLE page'), 'late', 'a value of regrole waits for its role');
 
+execute('postgres', 'CREATE ROLE readers; CREATE ROLE leaver IN ROLE readers');
+execute('app',      'CREATE TABLE secret (n int); GRANT SELECT ON secret TO readers');
+catch_up($follower, $_) foreach @databases;
+while_held(
+	'postgres',
+	sub {
+		execute('postgres', 'CREATE TABLE unrelated ()');
+		execute('app',      'INSERT INTO secret VALUES (1)');
+		ok(await($follower, 'app', 'SELECT true FROM secret'),
+			'rows do not wait for other changes of the main database');
+		execute('postgres', 'REVOKE readers FROM leaver');
+		execute('app',      'INSERT INTO secret VALUES (2)');
+		await_waiting_applier('app');
+		is(ask($follower, 'app', 'SET ROLE leaver; SELECT max(n) FROM secret'),
+			1, 'a follower shows no row before an earlier REVOKE in the main database');
+	});
+catch_up($follower, 'app');
+like(ask($follower, 'app', 'SET ROLE leaver; TABLE secret'),
+	qr/^42501/, 'the REVOKE is in effect when the follower has the row');
+execute('app',      'DROP TABLE secret');
+execute('postgres', 'DROP TABLE unrelated; DROP ROLE readers, leaver');
+
 my $swap = 'ALTER ROLE one RENAME TO x; ALTER ROLE two RENAME TO one; ALTER ROLE x RENAME TO two';
 
 execute('postgres', 'CREATE ROLE one; CREATE ROLE two; CREATE ROLE gone; CREATE ROLE heir');
@@ -452,6 +474,38 @@ while_held(
 		  foreach @databases;
 	});
 all_show(without('renamed'), 'no role is left if a follower learns of DROP OWNED by a snapshot');
+
+# --- the OIDs of roles ---
+
+sub oids_on
+{
+	my ($name, $pattern) = @_;
+
+	catch_up($name, 'postgres');
+	return ask($name, 'postgres',
+		"SELECT array_agg(oid ORDER BY rolname) FROM pg_roles WHERE rolname ~ '$pattern'");
+}
+
+execute('postgres', "CREATE ROLE logged_$_") foreach 1 .. 3;
+execute('app',      'CREATE ROLE logged_4');
+is(oids_on($follower, '^logged'), oids_on($leader, '^logged'), "a new role has the leader's OID");
+
+# A role of the follower's own has the OID of the first of these roles.
+while_held(
+	'postgres',
+	sub {
+		execute('postgres', 'CREATE ROLE copied_1; CREATE ROLE copied_2; CREATE ROLE copied_3');
+		my $oid = ask($leader, 'postgres', q{SELECT 'copied_1'::regrole::oid});
+
+		$cluster->locally($follower,
+			"CREATE ROLE squatter; UPDATE pg_authid SET oid = $oid WHERE rolname = 'squatter'");
+		ask($follower, 'postgres', "SELECT raft_repair('$leader')");
+	});
+is( oids_on($follower, '^(squatter|copied_[23])'),
+	oids_on($leader, '^copied') =~ s/\{(\d+),(.*)\}/{$2,$1}/r,
+	"a snapshot gives roles the source's OIDs, except one that is taken");
+execute('postgres', 'DROP ROLE ' . join ', ', map("logged_$_", 1 .. 4), map("copied_$_", 1 .. 3));
+$cluster->locally($follower, 'DROP ROLE squatter');
 
 # --- the keys of roles ---
 

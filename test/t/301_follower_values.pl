@@ -164,6 +164,7 @@ same(
 
 # --- references ---
 
+$cluster->locally($follower, 'CREATE ROLE alice');    # with another OID
 run('CREATE ROLE alice',
 	'CREATE SCHEMA "Odd.one"',
 	'CREATE TABLE "Odd.one"."a b" (id int PRIMARY KEY)',

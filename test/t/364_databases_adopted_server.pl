@@ -120,6 +120,8 @@ is( scalar(
 	'the manual shows three voters');
 is(items('b') . run('b', $verifier),
 	"{1}$verifier{c}", 'a server that joins has the rows and passwords of the adopted one');
+my $oids = 'SELECT array_agg(oid ORDER BY rolname) FROM pg_roles';
+is(run('a', $oids), run('c', $oids), "a server that joins has the adopted one's OIDs of roles");
 
 run($cluster->leader, 'CREATE ROLE maiden; ALTER ROLE maiden RENAME TO married');
 servers(@abc);

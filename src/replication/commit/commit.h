@@ -75,6 +75,12 @@ extern void raft_commit_end_unknown_outcome(void);
  */
 extern RaftGroup *raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs);
 
+/*
+ * If another group has changed the roles since this group's last transaction, appends a segment
+ * that keeps the entry from becoming visible on any server before that change.
+ */
+extern void raft_commit_encode_roles_index(RaftGroup *group, StringInfo out);
+
 /* Returns true if the transaction may have changed replicated tables, definitions or roles. */
 extern bool raft_commit_has_changes(void);
 

@@ -24,6 +24,8 @@
 #include "replication/order/commit_locks.h"
 #include "replication/order/pressure.h"
 #include "replication/origin.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/records.h"
 #include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
@@ -78,6 +80,16 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	if ((raft_keeps_events() || track_commit_timestamp) && raft_origin_is_set() && raft_chunks_size() > 0)
 		raft_subscription_hooks->encode_origin(&stream->data);
 	return group;
+}
+
+void
+raft_commit_encode_roles_index(RaftGroup *group, StringInfo out)
+{
+	List	   *records = raft_other_logs_describe_change(group);
+	StringInfo	data = records == NIL ? NULL : raft_records_encode(records);
+
+	if (data != NULL)
+		raft_segment_append(out, RAFT_SEGMENT_PLACEHOLDER_ROLES, data->data, data->len);
 }
 
 bool

@@ -391,6 +391,7 @@ create_placeholder_role(const RaftRecord *record)
 		OidIsValid(raft_role_find_or_reserve(record->value)))
 		return false;
 	placeholder_role->name = free_name(record->name);
+	placeholder_role->grantor = record->grantor;
 	for (const char *option = record->options; *option != '\0'; option++)
 		raft_record_set(placeholder_role, (RaftRecordOption) *option, *option != RAFT_OPTION_LOGIN);
 	raft_store_role(InvalidOid, placeholder_role);
@@ -499,8 +500,10 @@ raft_roles_apply(const List *records)
 	Applying	applying = begin_applying(records, false);
 
 	apply_records(&applying, records);
-	if (applying.governs)
-		raft_roles_database_confirm();
+	if (!applying.governs)
+		return;
+	raft_roles_database_confirm();
+	raft_other_logs_note_change(raft_group_ready(raft_group_find_unlocked(MyDatabaseId)));
 }
 
 void

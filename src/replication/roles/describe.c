@@ -241,6 +241,15 @@ add_comment(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 	}
 }
 
+bool
+raft_is_own_label(HeapTuple row)
+{
+	char	   *provider = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_provider);
+
+	return strcmp(provider, RAFT_EXTENSION) == 0 || strcmp(provider, RAFT_DATABASE_PROVIDER) == 0 ||
+		strcmp(provider, RAFT_ROLE_PROVIDER) == 0;
+}
+
 /*
  * Adds the security labels of a role or database from pg_shseclabel to "whole", the record that
  * describes this object.  raft_pg's own labels are left out.
@@ -256,9 +265,7 @@ add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
 		char	   *provider = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_provider);
 		char	   *label = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_label);
 
-		if (RAFT_FORM(pg_shseclabel, row)->classoid == catalog &&
-			strcmp(provider, RAFT_EXTENSION) != 0 && strcmp(provider, RAFT_DATABASE_PROVIDER) != 0 &&
-			strcmp(provider, RAFT_ROLE_PROVIDER) != 0)
+		if (RAFT_FORM(pg_shseclabel, row)->classoid == catalog && !raft_is_own_label(row))
 			parts = lappend(parts, raft_record_make(RAFT_RECORD_LABEL, provider, label));
 	}
 	add_sorted(whole, parts);
@@ -365,6 +372,7 @@ describe_placeholder_role(HeapTuple row, Snapshot snapshot)
 	RaftRecord *record = raft_record_make(RAFT_RECORD_PLACEHOLDER_ROLE, NameStr(form->rolname),
 										  raft_role_key(form->oid, snapshot));
 
+	record->grantor = psprintf("%u", form->oid);
 	raft_record_set(record, RAFT_OPTION_SUPERUSER, form->rolsuper);
 	raft_record_set(record, RAFT_OPTION_INHERIT, form->rolinherit);
 	raft_record_set(record, RAFT_OPTION_CREATEROLE, form->rolcreaterole);

@@ -50,6 +50,9 @@ extern RaftRecord *raft_describe_tablespace(HeapTuple row, Snapshot snapshot);
 extern RaftRecord *raft_describe_role_briefly(Oid role, Snapshot snapshot);
 extern RaftRecord *raft_describe_database_briefly(Oid database, Snapshot snapshot);
 
+/* Returns true if a row of pg_shseclabel is one of raft_pg's own, which records leave out. */
+extern bool raft_is_own_label(HeapTuple row);
+
 /*
  * Returns the rows of pg_auth_members that make "member" a member of "role", or of any role for
  * InvalidOid.

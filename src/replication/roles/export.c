@@ -333,8 +333,8 @@ is_among(const List *names, const char *name)
  *
  * We remove the password and the database privileges of the roles named in member_roles, as which
  * the members connect, since these may differ on each node (apply.c).  We also remove whether the
- * database's ACL is null, and the grantor of each membership, which PostgreSQL versions record
- * differently.
+ * database's ACL is null, a role's OID, and the grantor of each membership, which PostgreSQL
+ * versions record differently.
  */
 static void
 remove_local_parts(RaftRecord *record, const List *member_roles)
@@ -342,6 +342,7 @@ remove_local_parts(RaftRecord *record, const List *member_roles)
 	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
 	ListCell   *cell;
 
+	record->grantor = "";
 	if (is_database)
 		record->options = "";
 	foreach(cell, record->parts)

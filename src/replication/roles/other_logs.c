@@ -7,7 +7,8 @@
  * (role_keys.c).  Only the governing group changes roles.
  *
  * No other group may be ahead of the governing one.  So whatever it sends with the key of a role
- * has the governing group's log index, and the receiver waits until it has applied that much.
+ * has the governing group's log index, and the receiver waits until it has applied that much.  So
+ * has the first transaction after a change of roles, whose rows a REVOKE may have been meant to hide.
  *
  * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
  * dropped database never catches up.  A role that it drops may then still own objects here, or an
@@ -32,6 +33,7 @@
 #include "replication/roles/cross_group.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/store.h"
+#include "server/group/shared.h"
 #include "server/instance/node_label.h"
 #include "server/tables/group_roles.h"
 #include "server/tables/role_keys.h"
@@ -56,6 +58,9 @@
 /* The governing group's database, if the current transaction may leave a role unused. */
 static Oid	to_notify = InvalidOid;
 
+/* The RaftShared.roles_index that the current transaction's entry names, or 0. */
+static RaftIndex named_index = 0;
+
 /* --- log indexes --- */
 
 /* Returns the group that governs the roles, or NULL if it is stopped or is that of this database. */
@@ -68,11 +73,12 @@ awaited_by(Oid database)
 }
 
 /*
- * Appends a record with the log index of the group that governs the roles.  We take the committed index,
- * since a transaction becomes visible a moment before the group's visible index says so.
+ * Appends a record with the log index of the group that governs the roles, but at most "limit".  We
+ * take the committed index, since a transaction becomes visible a moment before the group's visible
+ * index says so.
  */
-List *
-raft_other_logs_describe(List *records, Oid database)
+static List *
+describe_index(List *records, Oid database, RaftIndex limit)
 {
 	RaftGroup  *group = awaited_by(database);
 	RaftIndex	index = group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
@@ -80,7 +86,39 @@ raft_other_logs_describe(List *records, Oid database)
 	if (index == 0)
 		return records;
 	return lappend(records, raft_record_make(RAFT_RECORD_LOG_INDEX, raft_group_id_text(group->group_id),
-											 psprintf(UINT64_FORMAT, (uint64) index)));
+											 psprintf(UINT64_FORMAT, (uint64) Min(index, limit))));
+}
+
+List *
+raft_other_logs_describe(List *records, Oid database)
+{
+	return describe_index(records, database, PG_UINT64_MAX);
+}
+
+void
+raft_other_logs_note_change(RaftIndex index)
+{
+	if (raft_roles_database() == MyDatabaseId)
+		pg_atomic_write_u64(&raft_shared->roles_index, index);
+}
+
+List *
+raft_other_logs_describe_change(RaftGroup *group)
+{
+	RaftIndex	index = pg_atomic_read_u64(&raft_shared->roles_index);
+
+	if (index == 0 || index == raft_group_roles_index(group))
+		return NIL;
+	named_index = index;
+	return describe_index(NIL, MyDatabaseId, index);
+}
+
+void
+raft_other_logs_end(RaftGroup *committed_in)
+{
+	if (named_index != 0 && committed_in != NULL)
+		raft_group_set_roles_index(committed_in, named_index);
+	named_index = 0;
 }
 
 /*

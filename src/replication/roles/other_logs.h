@@ -11,12 +11,28 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
+#include "server/group/group.h"
 
 /*
  * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_LOG_INDEX if
  * another group governs the roles.  Returns the extended list.
  */
 extern List *raft_other_logs_describe(List *records, Oid database);
+
+/*
+ * If this database's group governs the roles, records that its committed entries up to "index" may
+ * have changed them.  Call this before the change becomes visible.
+ */
+extern void raft_other_logs_note_change(RaftIndex index);
+
+/*
+ * Returns a list with a RAFT_RECORD_LOG_INDEX for the last such change, or NIL if an entry of this
+ * database's group has that already.  The caller must put it into the current transaction's entry.
+ */
+extern List *raft_other_logs_describe_change(RaftGroup *group);
+
+/* Call this when a transaction ends, with the group that has committed its entry, or else NULL. */
+extern void raft_other_logs_end(RaftGroup *committed_in);
 
 /*
  * Waits until this server has applied other logs as far as these records of kind RAFT_RECORD_LOG_INDEX say,

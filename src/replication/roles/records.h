@@ -9,8 +9,9 @@
  * records that follow it.  A record "in full" has all of them.  A "difference" has only those
  * memberships, privileges and settings that a transaction has changed (differences.c).
  *
- * The record of a role or placeholder role has the role's key (role_keys.c) as its "value".  Parts, and the
- * database's record, refer to roles by that key.  Records never name the database, which can have
+ * The record of a role or placeholder role has the role's key (role_keys.c) as its "value", and its
+ * OID on the sender as its "grantor", which version 1.0 leaves empty and ignores.  Parts, and the
+ * database's record, refer to roles by the key.  Records never name the database, which can have
  * a different name on each server.
  *
  *-------------------------------------------------------------------------

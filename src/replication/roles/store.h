@@ -14,6 +14,12 @@
 #include "replication/roles/records.h"
 
 /*
+ * A role that cannot have the sender's OID gets one from here on, far from those that the leader
+ * gives to further roles.  The first one is for the members' role, which each server creates.
+ */
+#define RAFT_SPARE_ROLE_OIDS	((Oid) 0x40000000)
+
+/*
  * Stores the attributes, password, expiry and connection limit that "record" describes in the
  * role's row of pg_authid.  If "role" is InvalidOid, creates a role with the record's name.
  */

@@ -4,7 +4,7 @@
  *	  Encodes and decodes values that hold the OID of a role or a database: the OID alias types
  *	  regrole and regdatabase, and aclitem.
  *
- * Roles and databases belong to a server, so each node has its own OIDs for them, and such a value
+ * Roles and databases belong to a server, so each node can have its own OIDs for them, and such a value
  * is sent by name; for a role, that is its key (role_keys.c).  But the value can also be the OID of
  * a role that was dropped, that exists only on the sender's server, or that never existed.  Unless
  * the receiver has a role with that key, the value must name no role there.  So it keeps the

@@ -12,10 +12,12 @@
  */
 #include "postgres.h"
 
+#include "access/table.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
+#include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "membership/all_databases.h"
 #include "membership/remote.h"
@@ -30,9 +32,12 @@
 #include "server/proposal/read.h"
 #include "server/tables/applied.h"
 #include "server/tables/role_keys.h"
+#include "server/tables/table.h"
 #include "session/preconditions.h"
 #include "session/termination.h"
 #include "util/catalog_rows.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
 
 /*
  * How long raft_leave() waits for a leader, in microseconds, before we conclude that this node
@@ -169,6 +174,31 @@ check_epochs(void)
 }
 
 /*
+ * Raises an ERROR if this is the last member, and has failover slots.  Their consumers have stored
+ * positions, which a plain server takes for LSNs in its future, so that it skips all changes.
+ */
+static void
+check_failover_slots(void)
+{
+	Relation	table;
+	Snapshot	snapshot;
+
+	if (!raft_database_is_alone(MyDatabaseId))
+		return;
+	table = raft_table_open(&raft_failover_slots_table, AccessShareLock);
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	if (raft_table_last_row(table, NULL, 0, snapshot) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot leave the Raft group while database \"%s\" has failover slots",
+						get_database_name(MyDatabaseId)),
+				 errdetail("A plain server would skip all changes for a consumer that has stored a position."),
+				 errhint("Drop the slots, and delete the positions that their consumers have stored.  Or invalidate the slots by raft_leave(cascade => true).")));
+	UnregisterSnapshot(snapshot);
+	table_close(table, AccessShareLock);
+}
+
+/*
  * If this node is the last member, waits until it has applied its log, and raises an ERROR after
  * raft_pg.wait_timeout.  The log goes away with the extension, and may hold the only copy of
  * acknowledged transactions, for example right after raft_recover() on a follower that was behind.
@@ -268,6 +298,7 @@ raft_leave_database(RaftCall *call)
 		{
 			check_prepared();
 			check_epochs();
+			check_failover_slots();
 		}
 	}
 }

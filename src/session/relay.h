@@ -25,12 +25,20 @@ struct Port;
 extern bool raft_relay_session(struct Port *port, Oid database, Oid user);
 
 /*
+ * Relays a logical replication connection to this same server, if it leads and has wal_level =
+ * logical; see logical/slots/commands.c.  Then the function never returns.  If the server cannot
+ * connect to itself, it logs the reason and returns: the client may only want a slot of this
+ * server.
+ */
+extern void raft_relay_to_self(struct Port *port, Oid database, Oid user);
+
+/*
  * Returns true if the settings ask for this client's session to be relayed when this node does not lead.  Returns
  * false for a session that another node has relayed to us.
  */
 extern bool raft_relay_is_wanted(const struct Port *port, Oid user);
 
-/* Returns true if another node relays this session to us. */
+/* Returns true if another node, or another process of this one, relays this session to us. */
 extern bool raft_relay_is_from_follower(void);
 
 /*

@@ -13,6 +13,7 @@
  */
 #include "standby/standby.h"
 
+#include "access/table.h"
 #include "access/xlog.h"
 #include "catalog/pg_proc.h"
 #include "miscadmin.h"
@@ -21,6 +22,7 @@
 #include "replication/slot.h"
 #include "server/group/status.h"
 #include "server/log/reader.h"
+#include "server/tables/table.h"
 #include "session/not_preloaded.h"
 #include "session/read_only.h"
 #include "util/assert.h"
@@ -30,6 +32,7 @@
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/pg_lsn.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 RAFT_SQL_FUNCTION(raft_sql_is_in_recovery);
@@ -37,6 +40,7 @@ RAFT_SQL_FUNCTION(raft_sql_is_wal_replay_paused);
 RAFT_SQL_FUNCTION(raft_sql_get_wal_replay_pause_state);
 RAFT_SQL_FUNCTION(raft_sql_last_xact_replay_timestamp);
 RAFT_SQL_FUNCTION(raft_sql_current_wal_lsn);
+RAFT_SQL_FUNCTION(raft_sql_server_lsn);
 RAFT_SQL_FUNCTION(raft_sql_last_wal_receive_lsn);
 RAFT_SQL_FUNCTION(raft_sql_last_wal_replay_lsn);
 
@@ -64,12 +68,17 @@ runs_nodes(void)
 	return raft_preloaded && !IsBinaryUpgrade && !RecoveryInProgress();
 }
 
+static bool
+application_is(const char *prefix)
+{
+	return strncmp(application_name, prefix, strlen(prefix)) == 0;
+}
+
 bool
 raft_is_backup_tool(void)
 {
 	/* These two ask pg_is_in_recovery() long before they begin a backup. */
-	bool		has_name = strncmp(application_name, "pgBackRest", strlen("pgBackRest")) == 0 ||
-		strncmp(application_name, "barman", strlen("barman")) == 0;
+	bool		has_name = application_is("pgBackRest") || application_is("barman");
 
 	return (has_name || raft_backup_tool || get_backup_status() == SESSION_BACKUP_RUNNING) &&
 		may_back_up() && !(raft_preloaded && is_listed());
@@ -86,10 +95,79 @@ sees_standby(void)
 	return runs_nodes() && raft_node_is_standby();
 }
 
+/*
+ * Returns true if this server keeps WAL for a failover slot of this database, or of any for
+ * InvalidOid.
+ */
+static bool
+keeps_failover_slot(Oid database)
+{
+	bool		found = false;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots && !found; i++)
+	{
+		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		found = slot->in_use && namestrcmp(&slot->data.plugin, RAFT_EXTENSION) == 0 &&
+			(!OidIsValid(database) || slot->data.database == database);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
+	return found;
+}
+
+/* Returns true if this database has a failover slot. */
+static bool
+has_failover_slot(void)
+{
+	RaftGroup  *group = raft_my_group();
+	Relation	table;
+	Snapshot	snapshot;
+	bool		found;
+
+	if (keeps_failover_slot(MyDatabaseId))
+		return true;
+
+	/*
+	 * A leader must also know the slots that it cannot serve, or their consumers would seem to
+	 * have caught up.  On a follower, the table can be locked for as long as a Raft snapshot
+	 * takes.
+	 */
+	if (group == NULL || raft_group_role(group) != RAFT_LEADER)
+		return false;
+	table = raft_table_open(&raft_failover_slots_table, AccessShareLock);
+	snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(table)));
+	found = raft_table_last_row(table, NULL, 0, snapshot) != NULL;
+	UnregisterSnapshot(snapshot);
+	table_close(table, AccessShareLock);
+	return found;
+}
+
+bool
+raft_is_replication_role(void)
+{
+	return runs_nodes() && is_listed() && (raft_my_group() != NULL || raft_replicates_database());
+}
+
+bool
+raft_may_see_positions(void)
+{
+	/*
+	 * Citus moves a shard with slots of its own, which it copies, and whose plugin reads this
+	 * server's shared memory.  It compares their progress with pg_current_wal_lsn().
+	 */
+	bool		is_citus = application_is("citus_internal") || application_is("citus_rebalancer");
+
+	return raft_is_replication_role() ||
+		(runs_nodes() && raft_replicates_database() && !raft_is_backup_tool() && !is_citus &&
+		 raft_sql_version() > 0);
+}
+
 bool
 raft_sees_positions(void)
 {
-	return runs_nodes() && is_listed() && (raft_my_group() != NULL || raft_replicates_database());
+	return raft_is_replication_role() ||
+		(runs_nodes() && has_failover_slot() && raft_may_see_positions());
 }
 
 /* --- the state of recovery --- */
@@ -198,27 +276,11 @@ raft_current_position(void)
 	return raft_position_of(get_progress().committed);
 }
 
-/* Returns true if this server has a failover slot of a group, in any database. */
-static bool
-has_group_slot(void)
-{
-	bool		found = false;
-
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && !found; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		found = slot->in_use && namestrcmp(&slot->data.plugin, RAFT_EXTENSION) == 0;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return found;
-}
-
 /*
- * Warns that this server's LSN cannot be compared with the position of a failover slot's consumer, which is a log
- * index in the form of an LSN.  The server's LSN is below all positions, so an administrator who waits for a
- * subscriber to reach it would not wait at all.
+ * Warns that this server's LSN cannot be compared with the position of a failover slot's consumer,
+ * which is a log index in the form of an LSN.  The server's LSN is below all positions, so an
+ * administrator who waits for a subscriber to reach it would not wait at all.  That can still
+ * happen in another database than the slot's.
  *
  * Backup and monitoring tools ask for the same LSN all the time, and rightly so.  Therefore a
  * session is warned only once, and the server's log gets nothing.
@@ -228,14 +290,21 @@ warn_of_positions(void)
 {
 	static bool has_warned = false;
 
-	if (has_warned || !runs_nodes() || raft_replication_roles[0] == '\0' || !has_group_slot())
+	if (has_warned || !runs_nodes() || !keeps_failover_slot(InvalidOid))
 		return;
 	has_warned = true;
 	ereport(WARNING_CLIENT_ONLY,
 			(errmsg("this server's LSNs cannot be compared with those of a subscriber or another consumer"),
 			 errdetail("The consumers of a Raft group's slots have positions in its log, which are higher than any LSN of this server."),
-			 errhint("To see how far a consumer has come, connect to its database, and SET ROLE to a role in \"raft_pg.replication_roles\".")));
+			 errhint("To see how far a consumer has come, connect to its database.")));
 }
+
+/*
+ * The position that pg_current_wal_lsn() has last returned in this process, and the LSN that it has
+ * hidden.
+ */
+static XLogRecPtr shown_position = InvalidXLogRecPtr;
+static XLogRecPtr hidden_lsn = InvalidXLogRecPtr;
 
 /*
  * Replaces pg_current_wal_lsn(), and its variants for the insert and flush locations.
@@ -248,10 +317,38 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 {
 	PGFunction	original = raft_builtin_original(fcinfo);
 
-	if (raft_sees_positions())
-		PG_RETURN_LSN(raft_current_position());
-	warn_of_positions();
-	return original(fcinfo);
+	if (!raft_sees_positions())
+	{
+		warn_of_positions();
+		return original(fcinfo);
+	}
+	shown_position = raft_current_position();
+	hidden_lsn = DatumGetLSN(original(fcinfo));
+	PG_RETURN_LSN(shown_position);
+}
+
+/*
+ * Implements raft.server_lsn(), through which pg_walfile_name() and pg_walfile_name_offset() get
+ * their argument.  For the current position, it returns this server's current LSN.  Nothing records
+ * where the WAL was at other positions, and with a guess somebody might delete files that are still
+ * needed.
+ */
+Datum
+raft_sql_server_lsn(PG_FUNCTION_ARGS)
+{
+	XLogRecPtr	lsn = PG_GETARG_LSN(0);
+
+	if (lsn < raft_position_of(0) || !runs_nodes())
+		PG_RETURN_LSN(lsn);
+	if (lsn == shown_position)
+		PG_RETURN_LSN(hidden_lsn);
+	if (raft_replicates_database() && lsn == raft_current_position())
+		PG_RETURN_LSN(GetXLogWriteRecPtr());
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("%X/%X is not a location in this server's WAL", LSN_FORMAT_ARGS(lsn)),
+			 errdetail("It is a position in the log of the Raft group, and not the current one."),
+			 errhint("A session with \"raft_pg.backup_tool\" sees the server's LSNs.")));
 }
 
 /* Replaces pg_last_wal_receive_lsn(). */

@@ -42,8 +42,21 @@ raft_index_at(XLogRecPtr position)
 extern XLogRecPtr raft_current_position(void);
 
 /*
- * Returns true if the session's role sees positions of the group's log in place of this server's LSNs, in this
- * database.
+ * Returns true if raft_pg.replication_roles covers the session's role, and this database has a
+ * node.
+ */
+extern bool raft_is_replication_role(void);
+
+/*
+ * Returns true if the session may create failover slots in this database, and sees positions once
+ * there are any.  From SQL version 1.1 on, that holds for all sessions but those that need the
+ * server's WAL.
+ */
+extern bool raft_may_see_positions(void);
+
+/*
+ * Returns true if the session sees positions of the group's log in place of this server's LSNs, in
+ * this database.  These three functions need a transaction.
  */
 extern bool raft_sees_positions(void);
 

@@ -168,7 +168,8 @@ sub missed
 	  @ids;
 }
 
-$decoder->run(q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
+$decoder->run('SET raft_pg.backup_tool = on',    # for a slot of this server
+	q{SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')});
 is( missed(
 		$decoder,
 		q{SELECT count(*) FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data ~ ':%d$'},

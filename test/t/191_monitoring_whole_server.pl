@@ -244,7 +244,8 @@ SKIP:
 {
 	skip 'slots cannot ask for failover', 1 if run($leader, 'SHOW server_version_num') < 170000;
 	run($leader,
-		q{SELECT pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)});
+		q{SET raft_pg.backup_tool = on;    -- for a slot of this server
+		SELECT pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)});
 	reports("postgres $leader unsynchronized slot cdc", 'a slot that asks for failover is reported');
 	run($leader, q{SELECT pg_drop_replication_slot('cdc')});
 }

@@ -395,7 +395,8 @@ my @plants = (
 		clean => sub { drop_slot(standby => @all) } },
 	{   problem => 'logical slot',
 		plant   => sub {
-			sql($_, app => q{SELECT pg_create_logical_replication_slot('twice', 'pgoutput')})
+			sql($_, app => q{SET raft_pg.backup_tool = on;    -- for a slot of each server
+				SELECT pg_create_logical_replication_slot('twice', 'pgoutput')})
 			  foreach qw(a b);
 		},
 		shows  => 'app a logical slot twice; app b logical slot twice',
@@ -406,7 +407,8 @@ my @plants = (
 		skip    => $cluster->node('a')->pg_version < 17 && 'slots cannot ask for failover',
 		plant   => sub {
 			sql(a => app =>
-				  q{SELECT pg_create_logical_replication_slot('hopeful', 'pgoutput', failover => true)}
+				  q{SET raft_pg.backup_tool = on;
+				  SELECT pg_create_logical_replication_slot('hopeful', 'pgoutput', failover => true)}
 			);
 		},
 		shows  => 'app a unsynchronized slot hopeful',

@@ -114,7 +114,8 @@ both(
 	CREATE TRIGGER retire BEFORE INSERT ON price FOR EACH ROW EXECUTE FUNCTION retire()}, 'app');
 $cluster->catch_up;
 run($_,
-	q{SELECT pg_create_logical_replication_slot('text', 'test_decoding');
+	q{SET raft_pg.backup_tool = on;    -- for slots of each server
+	SELECT pg_create_logical_replication_slot('text', 'test_decoding');
 	SELECT pg_create_logical_replication_slot('binary', 'pgoutput')}) foreach @servers;
 
 # --- the same events ---

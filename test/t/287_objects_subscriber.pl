@@ -94,16 +94,16 @@ $cluster->execute('plain', $_) foreach 'DROP SUBSCRIPTION mirror', 'TRUNCATE ite
 $cluster->becomes(
 	[qw(a b c)], 'SELECT count(*) FROM pg_replication_slots',
 	0,           'DROP SUBSCRIPTION drops the slot on all nodes');
+$cluster->make_leader('a');
 $cluster->execute('plain',
 		'CREATE SUBSCRIPTION mirror CONNECTION $$'
 	  . $cluster->node('b')->connstr('postgres')
 	  . '$$ PUBLICATION everything');
-keeps_up('the slot of a role that is no replication role works on its node');
+keeps_up('a slot that is made on a follower works there');
 $cluster->becomes(
 	['plain'], q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
 	't',       "a subscriber ends its first copy from a node's own slot");
 
-$cluster->make_leader('a');
 $cluster->catch_up;
 $cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
 $cluster->becomes(

@@ -99,7 +99,8 @@ run('CREATE ROLE app; GRANT CREATE ON SCHEMA public TO app',
 	'CREATE TABLE loose (n int); ALTER TABLE loose REPLICA IDENTITY FULL');
 $cluster->catch_up;
 $cluster->value(
-	$_, q{SELECT pg_create_logical_replication_slot('text', 'test_decoding'),
+	$_, q{SET LOCAL raft_pg.backup_tool = on;    -- for slots of each server
+		SELECT pg_create_logical_replication_slot('text', 'test_decoding'),
 		pg_create_logical_replication_slot('binary', 'pgoutput')}) foreach $cluster->names;
 
 # --- the parallel applier commits ---

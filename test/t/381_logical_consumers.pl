@@ -73,10 +73,13 @@ sub slots_become
 		$names, $test);
 }
 
+# Returns the value of a query for a session that sees the server's LSNs.
+sub on_server { return $cluster->client($_[0])->run('SET raft_pg.backup_tool = on', $_[1]); }
+
 # Returns how many markers the leader writes while it commits this id.
 sub markers_of
 {
-	my $start = $cluster->value($leader, 'SELECT pg_current_wal_insert_lsn()');
+	my $start = on_server($leader, 'SELECT pg_current_wal_insert_lsn()');
 	my $node  = $cluster->node($leader);
 
 	insert(@_);
@@ -163,7 +166,7 @@ foreach (
 # --- other roles ---
 
 is(lsn_warnings() . lsn_warnings(dbname => 'postgres') . lsn_warnings(user => 'cdc'),
-	'110', "a session is warned once that the server's LSN says nothing about a consumer");
+	'010', "a session is warned once that the server's LSN says nothing about a consumer");
 ok( !$cluster->node($leader)->log_contains('cannot be compared'),
 	"the warning about the server's LSN is not logged");
 
@@ -172,20 +175,18 @@ is($mover->start('stream'), 'ok', 'a listed superuser can stream without REPLICA
 $mover->stop;
 $mover->close;
 
-my $other = consumer($leader, user => 'other');
+my $other = consumer($leader, user => 'other', options => '-c raft_pg.backup_tool=on');
 foreach my $create ('CREATE_REPLICATION_SLOT own LOGICAL test_decoding',
 	q{SELECT pg_create_logical_replication_slot('own', 'test_decoding')})
 {
 	$other->query('DROP_REPLICATION_SLOT own');
 	like(
 		$other->notices_of($create),
-		qr/WARNING.*raft_pg\.replication_roles/,
-		"another role is warned by $create");
+		qr/WARNING.*only on this node/,
+		"a session with the server's LSNs is warned by $create");
 }
-like($other->start('stream', now()) . $other->{error}{H},
-	qr/^42501.*replication_roles/, "another role cannot read the group's slot");
 like(outcome($other, q{SELECT pg_replication_slot_advance('stream', pg_current_wal_lsn())}),
-	qr/^42501/, "another role cannot advance the group's slot");
+	qr/^55000/, "the server's LSN does not advance the group's slot");
 like($consumer->start('own'), qr/^55000/, "a replication role cannot read a node's own slot");
 like($cluster->outcome($leader, "SELECT $_", user => 'reader'), qr/^42501/, "$_ needs REPLICATION")
   foreach q{pg_logical_slot_peek_changes('polled', NULL, NULL)},
@@ -313,14 +314,14 @@ is(cdc("SELECT confirmed_flush_lsn $slot") . ids(changes(peek => 'polled')),
 like(outcome(session(), "SELECT pg_replication_slot_advance('polled', '$before')"),
 	qr/^55000/, 'a slot cannot go back');
 
-my %wal = map { $_ => $cluster->value($_, 'SELECT pg_current_wal_lsn()') } $cluster->names;
+my %wal = map { $_ => on_server($_, 'SELECT pg_current_wal_lsn()') } $cluster->names;
 $cluster->eventually(
 	'all nodes let go of the WAL that a consumer has confirmed',
 	sub {
 		my $end = insert();
 		$consumer->confirm($end);
 		cdc("SELECT pg_replication_slot_advance('polled', '$end')");
-		!grep { $cluster->value($_, "SELECT restart_lsn >= '$wal{$_}' $slot") ne 't' }
+		!grep { on_server($_, "SELECT restart_lsn >= '$wal{$_}' $slot") ne 't' }
 		  keys %wal;
 	});
 $cluster->eventually(
@@ -377,12 +378,6 @@ kill 'CONT', @appliers;
 is(ids(map { @$_ } @{ $poller->answer->{rows} }),
 	'400', 'a peek up to the current position has all that an advance to it would pass');
 $_->answer foreach $advancer, $inserter;
-
-$other = consumer($former, user => 'other');
-like(
-	$other->notices_of('DROP_REPLICATION_SLOT used WAIT'),
-	qr/WARNING.*still has/,
-	'another role learns that it has only dropped a copy');
 
 $cluster->execute($leader, 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots');
 slots_become('', 'an operator drops slots on all nodes at once');

@@ -75,7 +75,7 @@ sub exceed_limit
 	my ($name) = @_;
 	my $session = $cluster->client($name);
 
-	$session->run('SET raft_pg.local_writes = on');
+	$session->run('SET raft_pg.local_writes = on', 'SET raft_pg.backup_tool = on');
 	$session->run('SELECT pg_current_xact_id()', 'SELECT pg_switch_wal()') foreach 1 .. 2;
 	my $lsn = $session->value('SELECT pg_current_wal_lsn()');
 	$cluster->wait_until(

@@ -9,6 +9,9 @@
  * sender is then in the same state as for a command of its own: no transaction is open, unless the client
  * has begun one, and no MVCC snapshot was taken.
  *
+ * A follower relays only replication roles.  For the others, and for ordinary slots, PostgreSQL
+ * executes the command, and we check it when its result is about to be sent.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -43,7 +46,7 @@
 /* The size of a protocol message's type and length. */
 #define HEADER		5
 
-/* Executes a command and returns true, or returns false if it concerns physical replication. */
+/* Executes a command and returns true, or returns false if PostgreSQL is to execute it. */
 typedef bool (*Executor) (Node *command);
 
 /* --- the commands --- */
@@ -84,6 +87,59 @@ send_row(const Column *columns, int n)
 }
 
 /*
+ * Returns test(command), called in a transaction.  A client's transaction, or the one that exports
+ * a slot's MVCC snapshot, may be open already.
+ */
+static bool
+in_transaction(Executor test, Node *command)
+{
+	MemoryContext context = CurrentMemoryContext;
+	bool		is_open = IsTransactionState();
+	bool		result;
+
+	if (!is_open)
+		StartTransactionCommand();
+	result = test(command);
+	InvalidateCatalogSnapshot();
+	if (!is_open)
+		CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	return result;
+}
+
+/*
+ * Returns true if the session is to see the group's system identifier and timeline.  A consumer may
+ * ask before it creates the database's first failover slot, and must get the same answer
+ * afterwards.  But if there are only ordinary slots, it may be one of their consumers, which know
+ * the server's.
+ */
+static bool
+sees_group(Node *command)
+{
+	return raft_sees_positions() || (raft_may_see_positions() && raft_logical_slots() == NIL);
+}
+
+/* Returns true if CREATE_REPLICATION_SLOT is to create a failover slot. */
+static bool
+wants_failover_slot(Node *node)
+{
+	CreateReplicationSlotCmd *command = castNode(CreateReplicationSlotCmd, node);
+
+	return command->kind == REPLICATION_KIND_LOGICAL &&
+		raft_failover_slot_is_wanted(command->slotname, command->temporary);
+}
+
+/* Returns true if START_REPLICATION is to read a failover slot. */
+static bool
+means_failover_slot(Node *node)
+{
+	StartReplicationCmd *command = castNode(StartReplicationCmd, node);
+
+	return command->kind == REPLICATION_KIND_LOGICAL &&
+		raft_failover_slot_is_meant(command->slotname);
+}
+
+/*
  * Executes IDENTIFY_SYSTEM.  As after the promotion of a standby, a failover leaves the system identifier
  * unchanged and increases the timeline, for which we report the Raft term.  The new timeline warns a
  * consumer that compares transaction ids: they now come from another node.
@@ -95,9 +151,11 @@ identify_system(Node *command)
 	XLogRecPtr	position;
 	uint64		system;
 
+	if (!in_transaction(sees_group, command))
+		return false;
 	memcpy(&system, group->group_id, sizeof(system));
 	StartTransactionCommand();
-	position = raft_current_position();
+	position = raft_sees_positions() ? raft_current_position() : GetFlushRecPtr(NULL);
 	send_row((Column[]) {
 		{"systemid", TEXTOID, psprintf(UINT64_FORMAT, pg_ntoh64(system) >> 1)},
 		{"timeline", RAFT_TIMELINE_TYPE, psprintf(UINT64_FORMAT, raft_group_term(group))},
@@ -120,6 +178,8 @@ timeline_history(Node *command)
 	RaftIndex	last = Min(raft_group_first_of_term(group) - 1, raft_group_ready(group));
 	char		name[MAXFNAMELEN];
 
+	if (!in_transaction(sees_group, command))
+		return false;
 	if (timeline != raft_group_term(group) || timeline == 1)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_FILE),
@@ -184,7 +244,7 @@ create_slot(Node *node)
 	const char *snapshot = NULL;
 	XLogRecPtr	position;
 
-	if (command->kind != REPLICATION_KIND_LOGICAL)
+	if (!in_transaction(wants_failover_slot, node))
 		return false;
 	action = snapshot_action(command->options);
 	StartTransactionCommand();
@@ -235,7 +295,7 @@ start_replication(Node *node)
 {
 	StartReplicationCmd *command = castNode(StartReplicationCmd, node);
 
-	if (command->kind != REPLICATION_KIND_LOGICAL)
+	if (!in_transaction(means_failover_slot, node))
 		return false;
 	PreventInTransactionBlock(true, "START_REPLICATION");
 	raft_failover_slot_stream(command);
@@ -316,7 +376,7 @@ raft_failover_slot_filter_commands(StringInfo in, StringInfo out)
 
 /*
  * Doubles max_wal_senders.  Each consumer needs two WAL senders, because its relay has also logged in as
- * one, and InitProcess() counts that.
+ * one, and InitProcess() counts that.  Also prepares the server for relayed sessions.
  */
 void
 raft_failover_slot_add_senders(void)
@@ -327,6 +387,7 @@ raft_failover_slot_add_senders(void)
 		return;
 	raft_detach_setting("max_wal_senders", &configured);
 	max_wal_senders *= 2;
+	raft_watch_startup_packets();
 }
 
 /* --- in the WAL sender --- */
@@ -365,42 +426,96 @@ execute_comment(const char *comment)
 }
 
 /*
- * Emits a WARNING if this query, which PostgreSQL has already executed, has dropped a local slot that has
- * the name of a failover slot.  The slot sync worker will create the local slot again.  We cannot drop the
- * failover slot here, since the dropped slot may have been an unrelated one of the same name.
+ * Checks a logical slot that PostgreSQL has just created.  If it should have been a failover slot,
+ * which takes a relayed connection, drops it and raises an ERROR.
+ */
+static bool
+check_created(Node *node)
+{
+	const char *name = castNode(CreateReplicationSlotCmd, node)->slotname;
+
+	if (!raft_relay_is_from_follower() && wants_failover_slot(node))
+	{
+		raft_replication_slot_drop();
+		raft_check_decoding_requirements(); /* PostgreSQL 19 is content with a lower wal_level */
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot create replication slot \"%s\" on this connection", name),
+				 errdetail("This node did not lead its Raft group when the connection began, or could not connect to itself."),
+				 errhint("Connect to the leader.  Its pg_hba.conf must admit the members' role from its own address.")));
+	}
+	raft_failover_slot_check_local(name);
+	return true;
+}
+
+/*
+ * Raises an ERROR if the consumer of an ordinary logical slot wants to start beyond this server's
+ * WAL.  That is a position, or another server's LSN, and PostgreSQL would skip all changes until
+ * its WAL gets there.
  */
 static void
-warn_if_failover_slot_remains(const char *query)
+check_start(const StartReplicationCmd *command)
+{
+	if (RecoveryInProgress() || command->startpoint <= GetXLogInsertRecPtr() ||
+		(raft_my_group() == NULL && raft_index_at(command->startpoint) == 0))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+			 errmsg("requested starting point %X/%X is ahead of this server's WAL",
+					LSN_FORMAT_ARGS(command->startpoint)),
+			 errdetail("Replication slot \"%s\" exists only on this server, and has its LSNs.",
+					   command->slotname),
+			 errhint("The consumer has read another slot before.  Delete the position that it has stored, and copy all rows again.")));
+}
+
+/*
+ * Raises an ERROR if the slot that PostgreSQL has just dropped had the name of a failover slot.
+ * The slot sync worker will create the local slot again, and all nodes would keep WAL for a
+ * consumer that is gone.  We cannot drop the failover slot here, since the dropped slot may have
+ * been an unrelated one of the same name.
+ */
+static bool
+check_dropped(Node *node)
+{
+	const char *name = castNode(DropReplicationSlotCmd, node)->slotname;
+
+	if (raft_my_group() != NULL && raft_failover_slot_find(name) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the Raft group still has replication slot \"%s\"", name),
+				 errdetail("Only this node's slot of that name was dropped."),
+				 errhint("Drop it on the leader.")));
+	return true;
+}
+
+/*
+ * Checks a command that PostgreSQL is executing, when it is about to send a message of this type.
+ */
+static void
+check_command(const char *query, char type)
 {
 	const Command *command = find_command(query);
-	MemoryContext context = CurrentMemoryContext;
-	const char *name;
+	bool		has_slot = MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot);
 
-	if (command == NULL || command->execute != drop_slot || raft_my_group() == NULL)
+	if (command == NULL)
 		return;
-	name = castNode(DropReplicationSlotCmd, raft_parse_replication_command(query))->slotname;
-	StartTransactionCommand();
-	if (raft_failover_slot_find(name) != NULL)
-		ereport(WARNING,
-				(errmsg("the Raft group still has replication slot \"%s\"", name),
-				 errdetail("Only this node's slot of that name was dropped."),
-				 errhint("Call pg_drop_replication_slot() on the leader.")));
-	CommitTransactionCommand();
-	MemoryContextSwitchTo(context);
+	if (command->execute == create_slot && type == 'T' && has_slot) /* RowDescription */
+		(void) in_transaction(check_created, raft_parse_replication_command(query));
+	if (command->execute == start_replication && type == 'W' && has_slot)	/* CopyBothResponse */
+		check_start(castNode(StartReplicationCmd, raft_parse_replication_command(query)));
+	if (command->execute == drop_slot && type == 'C')	/* CommandComplete */
+		(void) in_transaction(check_dropped, raft_parse_replication_command(query));
 }
 
 /*
  * Called with the type of each protocol message that is about to go to the client.  Returns true to
- * suppress the message.  A WAL sender sends RowDescription ('T') while it holds a logical slot only at the
- * end of CreateReplicationSlot(), so that tells us that PostgreSQL has created an ordinary slot.
+ * suppress the message.
  */
 static bool
 intercept_message(char type)
 {
-	if (type == 'T' && MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot))
-		raft_failover_slot_warn_local(NameStr(MyReplicationSlot->data.name));
-	if (type == 'C' && debug_query_string != NULL)
-		warn_if_failover_slot_remains(debug_query_string);
+	if (debug_query_string != NULL)
+		check_command(debug_query_string, type);
 	if (type != 'I' || !raft_relay_is_from_follower() || debug_query_string == NULL ||
 		strncmp(debug_query_string, COMMENT, strlen(COMMENT)) != 0)
 		return false;

@@ -291,6 +291,13 @@ execute_change(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		values[FAILOVER_SLOT_CONFIRMED] = LSNGetDatum(raft_position_of(index));
 		values[FAILOVER_SLOT_IS_TEMPORARY] = BoolGetDatum(true);
 		values[FAILOVER_SLOT_IS_LOST] = BoolGetDatum(false);
+		foreach_ptr(const RaftFailoverSlot, source, raft_failover_slots_read())
+		{
+			if (source->created != change.position)
+				continue;
+			values[FAILOVER_SLOT_CONFIRMED] = LSNGetDatum(source->confirmed);
+			values[FAILOVER_SLOT_REACHED] = UInt64GetDatum(source->reached);
+		}
 		raft_table_insert(table, values, nulls);
 	}
 	table_close(table, NoLock);

@@ -44,7 +44,8 @@ typedef struct RaftFailoverSlot
 typedef enum RaftFailoverSlotAction
 {
 	RAFT_FAILOVER_SLOT_CREATE = 'c',	/* creates it as temporary, unless a permanent one has the
-										 * name */
+										 * name; in place of a position, it may have the "created"
+										 * of a slot to copy, from SQL version 1.1 on */
 	RAFT_FAILOVER_SLOT_ADVANCE = 'a',	/* raises its position */
 	RAFT_FAILOVER_SLOT_CONSUME = 'e',	/* like ADVANCE, but also passes any
 										 * RAFT_ENTRY_FAILOVER_SLOT entries that follow */
@@ -214,6 +215,7 @@ typedef struct RaftLocalSlot
 	bool		is_persistent;
 	bool		is_invalid;
 	pid_t		pid;			/* the process that has acquired the slot, or 0 */
+	XLogRecPtr	restart;
 	XLogRecPtr	confirmed;
 } RaftLocalSlot;
 
@@ -222,6 +224,9 @@ extern RaftLocalSlot *raft_local_slot_find(const char *name);
 
 /* Returns the local slots that this database has for failover slots, as a list of RaftLocalSlot. */
 extern List *raft_local_slots(void);
+
+/* Like raft_local_slots(), but also returns the database's ordinary slots. */
+extern List *raft_logical_slots(void);
 
 /* Returns true if the slot, which may be NULL, is one of raft_local_slots(). */
 extern bool raft_local_slot_is_ours(const RaftLocalSlot *slot);
@@ -281,6 +286,23 @@ extern void raft_unserved_publish(RaftGroup *group, const List *failover_slots,
 /* Takes the lock under which the slot sync worker creates a slot, until the end of the transaction. */
 extern void raft_local_slots_lock(void);
 
+/* --- choice.c: these need a transaction --- */
+
+/* Returns true if a logical slot that this session creates is to be a failover slot. */
+extern bool raft_failover_slot_is_wanted(const char *name, bool is_temporary);
+
+/*
+ * Raises an ERROR if this is the slot for a subscriber's copy of a table, and may have to be an
+ * ordinary one.
+ */
+extern void raft_failover_slot_check_table_copy(const char *name);
+
+/*
+ * Returns true if this session means a failover slot when it reads or advances the slot with this
+ * name.
+ */
+extern bool raft_failover_slot_is_meant(const char *name);
+
 /* --- operations.c: these need a transaction, and raise ERROR 25006 on a follower --- */
 
 /*
@@ -293,6 +315,13 @@ extern LogicalDecodingContext *raft_failover_slot_create(const char *name, const
 														 XLogRecPtr *position);
 
 /*
+ * Creates a failover slot at the position of another, and returns that position.  Leaves its local
+ * slot acquired.  If "is_temporary" or "plugin" is null, the source's is used.
+ */
+extern XLogRecPtr raft_failover_slot_copy(const NameData *source, const NameData *name,
+										  NullableDatum is_temporary, const NameData *plugin);
+
+/*
  * Acquires the local slot of the named failover slot, and returns the failover slot.  Raises an ERROR if
  * the failover slot does not exist (42704), is in use (55006), or is lost or has no local slot (55000).
  */
@@ -302,10 +331,11 @@ extern RaftFailoverSlot *raft_failover_slot_acquire(const char *name);
 extern void raft_failover_slot_drop(const char *name, bool waits);
 
 /*
- * Emits a WARNING, if the database is replicated, that this new logical slot is not a failover slot and
- * exists only on this node.
+ * Called when PostgreSQL has created an ordinary logical slot.  Drops it and raises an ERROR if a
+ * failover slot has its name.  Otherwise warns, if the database is replicated, that it exists only
+ * on this node.
  */
-extern void raft_failover_slot_warn_local(const char *name);
+extern void raft_failover_slot_check_local(const char *name);
 
 /* --- stream.c --- */
 

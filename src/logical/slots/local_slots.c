@@ -35,6 +35,7 @@ describe_slot(ReplicationSlot *shared)
 	slot->is_persistent = copy.data.persistency == RS_PERSISTENT;
 	slot->is_invalid = raft_replication_slot_is_invalid(&copy);
 	slot->pid = raft_replication_slot_pid(&copy);
+	slot->restart = copy.data.restart_lsn;
 	slot->confirmed = copy.data.confirmed_flush;
 	return slot;
 }
@@ -58,8 +59,9 @@ raft_local_slot_is_ours(const RaftLocalSlot *slot)
 	return slot != NULL && slot->is_for_failover_slot && slot->database == MyDatabaseId;
 }
 
-List *
-raft_local_slots(void)
+/* Returns this database's slots as a list of RaftLocalSlot, with or without the ordinary ones. */
+static List *
+list_slots(bool has_ordinary)
 {
 	List	   *slots = NIL;
 
@@ -70,11 +72,23 @@ raft_local_slots(void)
 		RaftLocalSlot *slot;
 
 		if (shared->in_use && shared->data.database == MyDatabaseId &&
-			(slot = describe_slot(shared))->is_for_failover_slot)
+			((slot = describe_slot(shared))->is_for_failover_slot || has_ordinary))
 			slots = lappend(slots, slot);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
 	return slots;
+}
+
+List *
+raft_local_slots(void)
+{
+	return list_slots(false);
+}
+
+List *
+raft_logical_slots(void)
+{
+	return list_slots(true);
 }
 
 void

@@ -21,6 +21,8 @@
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
 #include "utils/lsyscache.h"
 
 /*
@@ -108,6 +110,30 @@ find_first_position(const RaftFailoverSlot *failover_slot, XLogReaderState *wal)
 }
 
 /*
+ * Makes the last change of a new failover slot, which has been temporary so far.  Its local slot
+ * must be acquired.  "term" is the one in which its creation has begun.
+ */
+static void
+complete_slot(const RaftFailoverSlot *failover_slot, RaftTerm term, bool is_temporary,
+			  XLogRecPtr position)
+{
+	RaftFailoverSlotAction action =
+		is_temporary ? RAFT_FAILOVER_SLOT_ADVANCE : RAFT_FAILOVER_SLOT_PERSIST;
+
+	/*
+	 * Another leader would have dropped the failover slot, and might have sent us a Raft snapshot.
+	 */
+	if (raft_group_term(raft_group_require()) != term)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the leader has changed while replication slot \"%s\" was being created",
+						NameStr(failover_slot->name))));
+	raft_failover_slot_commit_change(failover_slot, action, position);
+	if (!is_temporary)
+		ReplicationSlotPersist();
+}
+
+/*
  * Creates a failover slot and its local slot on the leader.  We put the failover slot into the log first,
  * so that every node retains its WAL from there on.  The failover slot stays temporary until we know its
  * position, so that after an error or a crash, the leader's slot sync worker drops it.
@@ -124,6 +150,7 @@ raft_failover_slot_create(const char *name, const char *plugin, bool is_temporar
 	raft_check_decoding_requirements();
 	raft_plugin_check(plugin);
 	begin_operation();
+	raft_failover_slot_check_table_copy(name);
 	term = raft_group_term(raft_group_require());
 	claim_name(name);
 	raft_replication_slot_create(name, is_temporary ? RS_TEMPORARY : RS_EPHEMERAL);
@@ -135,27 +162,30 @@ raft_failover_slot_create(const char *name, const char *plugin, bool is_temporar
 
 	context = raft_local_slot_initialize(has_snapshot);
 	*position = find_first_position(&failover_slot, context->reader);
-
-	/* Another leader would have dropped the failover slot, and might have sent us a Raft snapshot. */
-	if (raft_group_term(raft_group_require()) != term)
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the leader has changed while replication slot \"%s\" was being created",
-						name)));
-	raft_failover_slot_commit_change(&failover_slot,
-									 is_temporary ? RAFT_FAILOVER_SLOT_ADVANCE : RAFT_FAILOVER_SLOT_PERSIST, *position);
-	if (!is_temporary)
-		ReplicationSlotPersist();
+	complete_slot(&failover_slot, term, is_temporary, *position);
 	return context;
 }
 
 void
-raft_failover_slot_warn_local(const char *name)
+raft_failover_slot_check_local(const char *name)
 {
-	if (raft_preloaded && raft_group_find(MyDatabaseId) != NULL)
-		ereport(WARNING,
-				(errmsg("replication slot \"%s\" exists only on this node of the Raft group", name),
-				 errhint("The slots of the roles in \"raft_pg.replication_roles\" survive a failover.")));
+	if (!raft_preloaded || RecoveryInProgress() || !raft_replicates_database())
+		return;
+
+	/*
+	 * This node has no local slot for the failover slot just now, and its consumer must not get
+	 * this one.
+	 */
+	if (raft_failover_slot_find(name) != NULL)
+	{
+		if (MyReplicationSlot == NULL)
+			raft_replication_slot_acquire(name, false);
+		raft_replication_slot_drop();
+		report_duplicate(name);
+	}
+	ereport(WARNING,
+			(errmsg("replication slot \"%s\" exists only on this node of the Raft group", name),
+			 errhint("A permanent slot that is created on the leader survives a failover.")));
 }
 
 /* --- using --- */
@@ -178,15 +208,15 @@ report_no_failover_slot(const char *name)
 			 errhint("It has this server's LSNs.  Use it as a role that \"raft_pg.replication_roles\" does not list.")));
 }
 
-RaftFailoverSlot *
-raft_failover_slot_acquire(const char *name)
+/*
+ * Returns the failover slot with this name.  Raises an ERROR unless it exists, and we have its
+ * local slot.
+ */
+static RaftFailoverSlot *
+find_usable(const char *name, bool has_slot)
 {
 	RaftFailoverSlot *failover_slot;
-	bool		has_slot;
 
-	raft_check_decoding_requirements();
-	begin_operation();
-	has_slot = raft_local_slot_acquire(name, false);
 	if (!is_alive(failover_slot = raft_failover_slot_find(name)))
 		report_no_failover_slot(name);
 	if (failover_slot->is_lost)
@@ -198,6 +228,60 @@ raft_failover_slot_acquire(const char *name)
 	if (!has_slot || raft_local_slot_find(name)->is_invalid)
 		raft_reader_report_gap(&(RaftSlotReader) {.failover_slot = *failover_slot,.done = failover_slot->reached});
 	return failover_slot;
+}
+
+RaftFailoverSlot *
+raft_failover_slot_acquire(const char *name)
+{
+	raft_check_decoding_requirements();
+	begin_operation();
+	return find_usable(name, raft_local_slot_acquire(name, false));
+}
+
+/*
+ * The source may be in use.  So the copy gets the position that the source has when the entry is
+ * applied, which no node's local slot can have passed then.
+ */
+XLogRecPtr
+raft_failover_slot_copy(const NameData *source, const NameData *name, NullableDatum is_temporary,
+						const NameData *plugin)
+{
+	RaftFailoverSlot copy;
+	const RaftFailoverSlot *stored;
+	RaftIndex	original;
+	RaftTerm	term;
+	int			level;
+
+	raft_check_decoding_requirements();
+	begin_operation();
+	term = raft_group_term(raft_group_require());
+	copy = *find_usable(NameStr(*source),
+						raft_local_slot_is_ours(raft_local_slot_find(NameStr(*source))));
+	original = copy.created;
+	copy.name = *name;
+	copy.plugin = plugin != NULL ? *plugin : copy.plugin;
+	raft_plugin_check(NameStr(copy.plugin));
+	claim_name(NameStr(*name));
+
+	/*
+	 * The local slot is temporary at first, so that an error drops it, and the slot sync worker
+	 * does not.
+	 */
+	level = raft_plugin_allow();
+	(void) OidFunctionCall3(F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL,
+							NameGetDatum(source), NameGetDatum(name), BoolGetDatum(true));
+	AtEOXact_GUC(true, level);
+	raft_replication_slot_acquire(NameStr(*name), false);
+	copy.created = raft_failover_slot_change(&copy, RAFT_FAILOVER_SLOT_CREATE, original);
+	stored = raft_failover_slot_find(NameStr(*name));
+	if (stored == NULL || stored->created != copy.created)
+		report_duplicate(NameStr(*name));
+	if (find_usable(NameStr(*source), true)->created != original)
+		report_no_failover_slot(NameStr(*source));
+	if (!is_temporary.isnull)
+		copy.is_temporary = DatumGetBool(is_temporary.value);
+	complete_slot(&copy, term, copy.is_temporary, stored->confirmed);
+	return stored->confirmed;
 }
 
 /* --- dropping --- */

@@ -129,7 +129,7 @@ raft_failover_slot_filter_log(ErrorData *edata)
 		edata->output_to_server = false;
 	if (edata->sqlerrcode == ERRCODE_INSUFFICIENT_PRIVILEGE && edata->message != NULL &&
 		strstr(edata->message, "\"" RAFT_EXTENSION "\"") != NULL)
-		errhint("Only the roles in \"raft_pg.replication_roles\" can read a slot of the Raft group.");
+		errhint("Read a failover slot on the leader of the Raft group: connect with \"target_session_attrs=read-write connect_timeout=10\", or name the role in \"raft_pg.replication_roles\".");
 }
 
 /* --- the failover slots that this node could not serve --- */

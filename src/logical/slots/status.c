@@ -7,9 +7,11 @@
  */
 #include "logical/slots/internal.h"
 
+#include "catalog/pg_authid.h"
 #include "catalog/pg_type.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/pg_lsn.h"
 
@@ -124,7 +126,7 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 /* --- pg_replication_slots --- */
 
 /*
- * Returns the value that a replication role sees for an LSN column of pg_replication_slots.
+ * Returns the value that a session with positions sees for an LSN column of pg_replication_slots.
  * "failover_slot" is NULL for an ordinary slot.  We shift the LSNs of such a slot, so that their difference
  * from pg_current_wal_lsn() is still the lag in bytes.
  *
@@ -134,6 +136,11 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 static XLogRecPtr
 show_lsn(const RaftLocalSlot *slot, const RaftFailoverSlot *failover_slot, bool is_restart, XLogRecPtr lsn)
 {
+	/* But the consumer of an ordinary slot compares them with the LSNs in its stream. */
+	if (failover_slot == NULL && slot->database == MyDatabaseId && !raft_is_replication_role() &&
+		has_rolreplication(GetOuterUserId()) &&
+		!is_member_of_role(GetOuterUserId(), ROLE_PG_MONITOR))
+		return lsn;
 	if (failover_slot == NULL)
 		return raft_current_position() - (GetXLogWriteRecPtr() - lsn);
 	if (is_restart)

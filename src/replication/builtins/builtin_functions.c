@@ -57,6 +57,8 @@ typedef enum Purpose
 	FOR_STANDBY = 4,			/* always */
 	FOR_ROOM = 8,				/* from SQL version 1.1 on; see raft_sql_require_room() */
 	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
+	FOR_WAL_FILES = 32,			/* from SQL version 1.1 on; see raft_sql_server_lsn() */
+	FOR_NEW_SLOTS = 64,			/* from SQL version 1.1 on, at any wal_level */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_STATUS = FOR_STANDBY,	/* always, since pg_xact is wrong after any failover */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
@@ -87,17 +89,22 @@ static const struct
 	{FOR_ROOM, F_LO_FROM_BYTEA, "require_room"},
 	{FOR_ROOM, F_LO_PUT, "require_room"},
 	{FOR_ROOM, F_LOWRITE, "require_room"},
+	{FOR_WAL_FILES, F_PG_WALFILE_NAME, "server_lsn"},
+	{FOR_WAL_FILES, F_PG_WALFILE_NAME_OFFSET, "server_lsn"},
 	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
 	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_ADVANCE, "origin_advance"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_DROP, "origin_drop"},
 	{FOR_TWO_PHASE, F_PG_PREPARED_XACT, "prepared_xact"},
-	{FOR_DECODING, F_PG_CREATE_LOGICAL_REPLICATION_SLOT, "create_slot"},
+	{FOR_DECODING | FOR_NEW_SLOTS, F_PG_CREATE_LOGICAL_REPLICATION_SLOT, "create_slot"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_CHANGES, "get_changes"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES, "get_binary_changes"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_PEEK_CHANGES, "peek_changes"},
 	{FOR_DECODING, F_PG_LOGICAL_SLOT_PEEK_BINARY_CHANGES, "peek_binary_changes"},
+	{FOR_NEW_SLOTS, F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME, "copy_slot"},
+	{FOR_NEW_SLOTS, F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL, "copy_slot"},
+	{FOR_NEW_SLOTS, F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL_NAME, "copy_slot"},
 	{FOR_STANDBY, F_PG_REPLICATION_SLOT_ADVANCE, "advance_slot"},
 	{FOR_STANDBY, F_PG_DROP_REPLICATION_SLOT, "drop_slot"},
 	{FOR_STANDBY, F_PG_GET_REPLICATION_SLOTS, "slot_column"},	/* see translate_slots() */
@@ -197,7 +204,8 @@ void
 raft_builtins_replace(bool replace)
 {
 	set_support(FOR_STANDBY | (replace ? FOR_XIDS : 0) | (raft_keeps_events() ? FOR_DECODING : 0) |
-				(raft_sql_version() > 0 ? FOR_XIDS | FOR_ROOM | FOR_LEADER : 0));
+				(raft_sql_version() > 0 ?
+				 FOR_XIDS | FOR_ROOM | FOR_LEADER | FOR_WAL_FILES | FOR_NEW_SLOTS : 0));
 }
 
 /*
@@ -209,6 +217,13 @@ raft_sql_replace_builtins(PG_FUNCTION_ARGS)
 {
 	set_support(FOR_STANDBY);
 	PG_RETURN_VOID();
+}
+
+void
+raft_builtins_after_upgrade(void)
+{
+	if (!OidIsValid(get_func_support(F_PG_IS_IN_RECOVERY)))
+		raft_builtins_replace(false);
 }
 
 void
@@ -338,15 +353,21 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 		call = copyObjectImpl(request->fcall);
 		if (purpose == FOR_LEADER)
 			PG_RETURN_POINTER(require_leader(call, (Expr *) call));
-		if (purpose == FOR_ROOM)
+		if (purpose == FOR_ROOM || purpose == FOR_WAL_FILES)
 		{
-			/* The call remains, but the data, its last argument, passes through our function. */
-			llast(call->args) = makeFuncExpr(find_function(replacements[i].name), BYTEAOID,
+			/* The call remains, but its last argument passes through our function. */
+			llast(call->args) = makeFuncExpr(find_function(replacements[i].name),
+											 purpose == FOR_ROOM ? BYTEAOID : PG_LSNOID,
 											 list_make1(llast(call->args)), InvalidOid, InvalidOid,
 											 COERCE_EXPLICIT_CALL);
 			PG_RETURN_POINTER(call);
 		}
 		call->funcid = find_function(replacements[i].name);
+		while (strcmp(replacements[i].name, "copy_slot") == 0 &&
+			   list_length(call->args) < get_func_nargs(call->funcid))
+			call->args = lappend(call->args,
+								 makeNullConst(list_length(call->args) == 2 ? BOOLOID : NAMEOID,
+											   -1, InvalidOid));
 		if (list_length(call->args) < get_func_nargs(call->funcid))
 
 			/*

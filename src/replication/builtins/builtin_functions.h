@@ -31,6 +31,9 @@ extern bool raft_returns_snapshot(Oid function);
  */
 extern void raft_builtins_replace(bool replace);
 
+/* Replaces the built-in functions again if pg_upgrade has put the originals back. */
+extern void raft_builtins_after_upgrade(void);
+
 /* Stops redirecting calls of any built-in function.  Needs none of the extension's objects. */
 extern void raft_builtins_restore(void);
 

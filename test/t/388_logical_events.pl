@@ -245,12 +245,10 @@ my $beats = join "\n", 'message: transactional: 0 prefix: beat, sz: 6 content:un
   'table public.small: INSERT: id[integer]:2';
 is(lines(events('peek')),
 	$beats, 'a message that is not transactional comes at once, and only once');
-like(writer()->notices_of(emit(q{repeat('x', 300000)})),
-	qr/max_command_size/, 'the sender of a message is warned if it is too large for the log');
-like(
-	writer($first)->notices_of(emit(q{'lost'})),
-	qr/on the leader/,
-	'the sender of a message is warned if its node does not lead');
+like(writer()->errors(emit(q{repeat('x', 300000)})),
+	qr/^54000/, 'a message that is too large for the log is refused');
+like(writer($first)->errors(emit(q{'lost'})),
+	qr/^25006/, 'a follower refuses a message that no failover slot would deliver');
 
 my $hurried = writer();
 $hurried->run(q{SET statement_timeout = '50ms'});

@@ -21,22 +21,28 @@
 #include "session/growth.h"
 #include "session/stale_login.h"
 #include "utils/builtins.h"
+#include "utils/pg_lsn.h"
 
 RAFT_SQL_FUNCTION(raft_sql_emit_message);
 
-/* Warns that the consumers of failover slots will not get a message, for this reason. */
+/*
+ * Reports that the consumers of failover slots would not get a message, for this reason.  That is
+ * only a warning if the message may be meant for a slot of this server, and in an apply function,
+ * which must not fail.
+ */
 static void
-warn_undelivered(const char *detail)
+report_undelivered(int sqlstate, const char *detail)
 {
-	ereport(WARNING,
-			(errmsg("the replication slots of the Raft group will not deliver this message"),
+	ereport(!raft_is_worker() && raft_sees_positions() ? ERROR : WARNING,
+			(errcode(sqlstate),
+			 errmsg("the replication slots of the Raft group will not deliver this message"),
 			 errdetail_internal("%s", detail)));
 }
 
 /*
- * Proposes a non-transactional message and waits until it is applied, or warns that this is impossible.  If
- * the wait is canceled, we report an ordinary query cancel: on a plain server, too, a canceled statement
- * may have sent its message.
+ * Proposes a non-transactional message and waits until it is applied, or reports that this is
+ * impossible.  If the wait is canceled, we report an ordinary query cancel: on a plain server, too,
+ * a canceled statement may have sent its message.
  */
 static void
 propose_message(RaftGroup *group, const text *prefix, const bytea *content)
@@ -45,9 +51,11 @@ propose_message(RaftGroup *group, const text *prefix, const bytea *content)
 	RaftProposalResult result;
 
 	if (group == NULL || raft_is_worker() || raft_group_role(group) != RAFT_LEADER)
-		warn_undelivered("Only a session on the leader can send one.");
+		report_undelivered(ERRCODE_READ_ONLY_SQL_TRANSACTION,
+						   "Only a session on the leader can send one.");
 	else if (VARSIZE_ANY_EXHDR(prefix) + VARSIZE_ANY_EXHDR(content) >= (Size) raft_max_command_bytes())
-		warn_undelivered("It exceeds \"raft_pg.max_command_size\", and is not transactional.");
+		report_undelivered(ERRCODE_PROGRAM_LIMIT_EXCEEDED,
+						   "It exceeds \"raft_pg.max_command_size\", and is not transactional.");
 	else
 	{
 		raft_login_confirm_name(raft_wait_timeout_ms);
@@ -84,7 +92,9 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 		raft_events_add_message(PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
 	else if (!PG_GETARG_BOOL(0) && raft_failover_slots_read() != NIL)
 		propose_message(raft_my_group(), PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
-	return lsn;
+
+	/* A caller that waits for a consumer to pass the server's LSN would not wait at all. */
+	return raft_sees_positions() ? LSNGetDatum(raft_current_position()) : lsn;
 }
 
 /* Applies a RAFT_ENTRY_MESSAGE.  raft_plugin_show_message() delivers it at the commit. */

@@ -14,6 +14,7 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/builtins/builtin_functions.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/order/applied_index.h"
 #include "replication/order/apply_state.h"
@@ -190,6 +191,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		row->is_initial_member &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();
+		raft_builtins_after_upgrade();	/* no applier runs before raft_confirm_identity() */
 		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
 	}
 

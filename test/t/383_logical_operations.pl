@@ -193,6 +193,10 @@ foreach my $name ($leader, $second, $first)
 {
 	RaftDirectory::upgrade($cluster->node($name));
 	$cluster->start_again($name);
+	$cluster->becomes($name, 'SELECT pg_is_in_recovery()',
+		't', "upgraded node $name is a standby before its identity is confirmed");
+	like($cluster->outcome($name, q{SELECT pg_create_logical_replication_slot('live', 'pgoutput')}),
+		qr/^42710/, "upgraded node $name does not give away the name of a failover slot");
 	$cluster->in_main($name, 'SELECT raft_confirm_identity()');
 	$cluster->settle;
 	serves_later($name, "upgraded node $name");

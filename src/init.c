@@ -52,6 +52,7 @@
 #include "twophase/twophase.h"
 #include "util/after_commit.h"
 #include "util/disk_reserve.h"
+#include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "utils/guc.h"
 
@@ -138,6 +139,7 @@ static void
 shmem_request(void)
 {
 	raft_settings_fix_sizes();
+	raft_force_citus_settings();
 	raft_locks_shmem_request();
 	raft_disk_shmem_request();
 	raft_refusals_shmem_request();

@@ -162,3 +162,21 @@ raft_force_applier_settings(void)
 {
 	raft_force_settings(applier_settings, PGC_S_OVERRIDE);
 }
+
+/*
+ * Citus takes a missing row of pg_dist_transaction as proof of an abort, but in a group that row
+ * may be yet to come.  doc/examples/citus.sql does these two duties of its daemon instead.
+ */
+void
+raft_force_citus_settings(void)
+{
+	static const char *const names[] = {
+		"citus.recover_2pc_interval", "citus.defer_shard_delete_interval"
+	};
+
+	for (int i = 0; i < (int) lengthof(names); i++)
+	{
+		if (GetConfigOption(names[i], true, false) != NULL)
+			SetConfigOption(names[i], "-1", PGC_POSTMASTER, PGC_S_OVERRIDE);
+	}
+}

@@ -50,4 +50,7 @@ extern void raft_set_local(const char *name, const char *value);
  */
 extern void raft_force_applier_settings(void);
 
+/* Turns off Citus's own recovery.  Call it in the postmaster, once all libraries are loaded. */
+extern void raft_force_citus_settings(void);
+
 #endif							/* RAFT_FORCED_SETTINGS_H */

@@ -5,9 +5,11 @@
 use strict;
 use warnings;
 
+use File::Basename qw(dirname);
 use FindBin;
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftPreload;
 use Test::More;
 
 # as doc/concepts/citus.md says; the members must still reach followers
@@ -16,6 +18,8 @@ $ENV{PGTARGETSESSIONATTRS} = 'read-write';
 my %options = (
 	database => 'postgres',
 	settings => {
+		shared_preload_libraries  => 'citus, raft_pg',
+		dynamic_library_path      => dirname(RaftPreload::compile_module('citus')) . ':$libdir',
 		max_prepared_transactions => 10,
 		wal_level                 => 'logical',
 		'citus.node_conninfo'     => '',
@@ -30,6 +34,12 @@ foreach my $group (@groups)
 	  foreach $group->names;
 }
 $_->start foreach @groups;
+
+$worker->node('d')->append_conf('postgresql.conf', "citus.recover_2pc_interval = 1\nwork_mem = 5MB");
+$worker->node('d')->reload;
+$worker->wait_for(d => q{SELECT current_setting('work_mem') = '5MB'});
+is($worker->value(d => "SHOW citus.$_"), -1, "citus.$_ is off, whatever the configuration says")
+  foreach qw(recover_2pc_interval defer_shard_delete_interval);
 
 # Returns a group's row of raft_citus.groups.
 sub row_of

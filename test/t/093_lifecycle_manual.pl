@@ -78,6 +78,9 @@ like(
 
 # Prints how many attempts each of four transactions takes, or its error.
 my $application = <<'END';
+if not hasattr(uuid, "uuid7"):  # psycopg is Debian's, and so is its Python
+    uuid.uuid7 = lambda: uuid.UUID(f"{time.time_ns() // 10**6:012x}7{uuid.uuid4().hex[13:]}")
+
 def attempts(key, balance, accident=lambda connection: None):
     made = []
     def work(connection):

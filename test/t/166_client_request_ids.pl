@@ -13,7 +13,7 @@ use RaftDatabases;
 use RaftExtra;
 use RaftInjection;
 use Test::More;
-use Time::HiRes qw(sleep);
+use Time::HiRes qw(sleep time);
 
 my $cluster = RaftDatabases->new(database => 'postgres');
 my $leader  = $cluster->start;
@@ -76,6 +76,35 @@ sub begin_commit
 		sub { $points{$leader}->wait_reached($point) == $pid });
 	return $client;
 }
+
+# --- ids that tell their age ---
+
+# Returns a UUID of version 7 that was made this many hours ago.
+sub aged_request
+{
+	my $made = sprintf '%012x', (time - $_[0] * 3600) * 1000;
+	return sprintf '%s-%s-7000-8000-%012d', unpack('A8 A4', $made), ++$serial;
+}
+
+my $expired = aged_request(1.1);
+like($cluster->outcome($_, "SELECT raft_resolve_request('$expired')"),
+	qr/^22023.*has expired/, "an expired id is not called aborted on $_")
+  foreach @names;
+like($cluster->outcome($leader, $_), qr/^22023.*has expired/, "an expired id is refused: $_")
+  foreach payment($expired, 'expired'), "SELECT raft_propose('', request_id => '$expired')";
+is(status_everywhere(aged_request(0.9)), 'aborted', 'an unused id that is younger is aborted');
+is($cluster->outcome($leader, payment(aged_request($_), 'hash')),
+	'ok', "an id whose age of $_ hours is not credible can be used")
+  foreach 200_000, -200_000;
+
+my ($current, $ahead) = map { aged_request($_) } 0, -10;
+$cluster->on_leader(payment($_, 'aged')) foreach $current, $ahead;
+is( $cluster->value(
+		$leader,
+		"SELECT round((a.kept_until - c.kept_until) / 3600e6) FROM raft.requests a, raft.requests c
+		WHERE a.request_id = '$ahead' AND c.request_id = '$current'"),
+	10,
+	'the id of a client whose clock is ahead is kept until it looks expired');
 
 # --- two sessions ---
 

@@ -98,9 +98,9 @@ raft_command_entry(struct varlena *command, const pg_uuid_t *request_id)
 	if (request_id == NULL)
 		return (RaftNewEntry) {RAFT_ENTRY_COMMAND, VARDATA_ANY(command), size};
 	raft_check_command_size(size + RAFT_REQUEST_HEAD);
+	raft_request_check_age(request_id);
 	data = palloc(size + RAFT_REQUEST_HEAD);
-	raft_request_head((uint8 *) data, request_id->data,
-					  (uint64) raft_request_retention_s * USECS_PER_SEC);
+	raft_request_head((uint8 *) data, request_id->data, raft_request_choose_retention(request_id));
 	memcpy(data + RAFT_REQUEST_HEAD, VARDATA_ANY(command), size);
 	return (RaftNewEntry) {RAFT_ENTRY_REQUEST, data, size + RAFT_REQUEST_HEAD};
 }
@@ -162,7 +162,8 @@ raft_resolve_request(const pg_uuid_t *request_id, long timeout_ms)
 
 	if (raft_request_peek(request_id, &request))
 		return request.sqlstate == 0;
-	raft_request_head(data, request_id->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
+	raft_request_check_age(request_id);
+	raft_request_head(data, request_id->data, raft_request_choose_retention(request_id));
 	raft_propose(group, RAFT_ENTRY_ABORT, (char *) data, sizeof(data),
 				 RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED, timeout_ms, &result);
 	check_answered(group, &result);

@@ -100,7 +100,7 @@ raft_xact_request_prepend(StringInfo entry)
 	if (raft_cross_group_request_id() != NULL)
 		raft_request_head(head, raft_cross_group_request_id()->data, RAFT_CROSS_GROUP_RETENTION);
 	else
-		raft_request_head(head, current_id()->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
+		raft_request_head(head, current_id()->data, raft_request_choose_retention(current_id()));
 	initStringInfo(&both);
 	raft_segment_append(&both, RAFT_SEGMENT_REQUEST, (const char *) head, sizeof(head));
 	appendBinaryStringInfo(&both, entry->data, entry->len);
@@ -170,6 +170,7 @@ raft_xact_request_check(void)
 	if (raft_request_peek(current_id(), &request))
 		raft_xact_request_refuse(&request);
 	PopActiveSnapshot();
+	raft_request_check_age(current_id());
 }
 
 /*

@@ -12,6 +12,9 @@
  * but two processes never delete at once.  Such a transaction may be SERIALIZABLE and must not
  * fail any more, so the table is read with SnapshotSelf, for which PostgreSQL checks no conflicts.
  *
+ * That an id has no row proves nothing once the row could have expired.  A UUID of version 7 says
+ * when it was made, so we refuse an old one.  Any other id that has expired looks like a new one.
+ *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -28,6 +31,7 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/syscache.h"
+#include "utils/timestamp.h"
 
 /* Columns of raft.requests (raft_requests_table). */
 enum
@@ -49,6 +53,53 @@ enum
 static RaftOldRows old_rows = {
 	.table = &raft_requests_table,.key = REQUEST_KEPT_UNTIL,.age = REQUEST_KEPT_UNTIL
 };
+
+/*
+ * The start of 2026, in milliseconds since 1970.  No request of raft_pg is older, whereas a hash
+ * that is cast to uuid can look like a UUID of version 7 from any time.
+ */
+#define FIRST_ID_MS		INT64CONST(1767225600000)
+
+/*
+ * Stores in *age how many microseconds ago the id was made, by this server's clock.  Returns false
+ * if the id does not tell.  A client's clock may be ahead, but hardly by more than a time zone.
+ */
+static bool
+get_age(const pg_uuid_t *id, int64 *age)
+{
+	int64		made = 0;
+
+	for (int i = 0; i < 6; i++)
+		made = made << 8 | id->data[i];
+	*age = GetCurrentTimestamp() - time_t_to_timestamptz(0) - made * 1000;
+	return id->data[6] >> 4 == 7 && id->data[8] >> 6 == 2 && made >= FIRST_ID_MS &&
+		*age > -2 * USECS_PER_DAY;
+}
+
+uint64
+raft_request_choose_retention(const pg_uuid_t *id)
+{
+	int64		retention = raft_request_retention_s * USECS_PER_SEC;
+	int64		age;
+
+	/* The row must outlast raft_request_check_age() on a server whose clock is behind ours. */
+	return get_age(id, &age) ? 2 * retention + Max(-age, 0) : retention;
+}
+
+void
+raft_request_check_age(const pg_uuid_t *id)
+{
+	int64		age;
+
+	if (get_age(id, &age) && age >= raft_request_retention_s * USECS_PER_SEC)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("request id \"%s\" has expired",
+						DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(id)))),
+				 errdetail("It was made %lld s ago, and \"raft_pg.request_retention\" is %d s.  A request with this id may have been committed.",
+						   (long long) (age / USECS_PER_SEC), raft_request_retention_s),
+				 errhint("Look for its effects in your tables.  If the id is new, check the clocks of the client and the server.")));
+}
 
 static void
 read_row(Relation relation, HeapTuple tuple, RaftRequest *request)

@@ -23,6 +23,12 @@ typedef struct RaftRequest
 								 * entries carry */
 } RaftRequest;
 
+/* Returns for how many microseconds the result of a request that begins now is to be kept. */
+extern uint64 raft_request_choose_retention(const pg_uuid_t *id);
+
+/* Raises ERROR 22023 if the id is so old that its result, if it had one, may have expired. */
+extern void raft_request_check_age(const pg_uuid_t *id);
+
 /*
  * Looks up the result of a request while an entry is being executed.  Returns false if there is
  * none.  "now" is the time that the entry carries.  A result that has expired by then is deleted,

@@ -195,10 +195,18 @@ is($cluster->value(c => place('pg_authid')), 'common 0', 'a shared catalog stays
 $cluster->node('c')->stop;
 create(lost => qw(a b));
 run(a => map { "CREATE TABLE $_ (id int) PARTITION BY LIST (id) TABLESPACE lost" } qw(one two));
+run(a => 'CREATE TABLE kept (id int) TABLESPACE lost; INSERT INTO kept VALUES (1)');
 $cluster->start_again('c');
 $cluster->settle;
 $cluster->lead('c');
-$cluster->define('DROP TABLE one; ALTER TABLE two SET TABLESPACE fast');
+foreach my $change ('kept ADD v int', 'kept ALTER id TYPE bigint', 'two ADD v int')
+{
+	$cluster->define("ALTER TABLE $change");
+	is( $cluster->value(a => place('kept')) . ', ' . $cluster->value(a => place('two')),
+		'lost 0, lost 1',
+		"a leader without the tablespace moves nothing on the others: $change");
+}
+$cluster->define('DROP TABLE one, kept; ALTER TABLE two SET TABLESPACE fast');
 $cluster->becomes(\@all, place('two'), 'fast 1', 'a relation depends on only one tablespace');
 is($cluster->outcome($_, 'DROP TABLESPACE lost'), 'ok', "no dependency is left behind on $_")
   foreach qw(a b);

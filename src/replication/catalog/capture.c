@@ -32,6 +32,7 @@
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/log/log.h"
 #include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "storage/sinval.h"
 #include "util/assert.h"
@@ -482,9 +483,15 @@ static void
 send_new_row(Output *output, const RaftChange *change)
 {
 	StringInfo	kept = change->old_acl != NULL ? makeStringInfo() : NULL;
+	HeapTuple	row = kept != NULL ? raft_acl_omit_kept(change, kept) : change->row;
 
-	raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog,
-				  kept != NULL ? raft_acl_omit_kept(change, kept) : change->row);
+	/* The default tablespace may only stand in for one that this server does not have. */
+	if (change->stays_in_default && raft_sql_version() > 0)
+	{
+		row = heap_copytuple(row);
+		RAFT_FORM(pg_class, row)->reltablespace = RAFT_SAME_TABLESPACE;
+	}
+	raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog, row);
 	if (kept != NULL)
 		appendBinaryStringInfo(begin_record(output, RAFT_CATALOG_KEPT_ITEMS), kept->data, kept->len);
 }

@@ -24,6 +24,8 @@ typedef struct RaftChange
 	bool		is_new;			/* true if this row version was inserted, false if deleted */
 	bool		is_canceled;	/* true if this row version is not sent, because it is half of an
 								 * update that has changed only local columns */
+	bool		stays_in_default;	/* for a new row of pg_class: the relation was in the default
+									 * tablespace, and still is */
 
 	/* What privileges.c needs from the catalogs as they were before the change; otherwise NULL. */
 	const ArrayType *old_acl;	/* for a new row with an ACL: that of its old version */

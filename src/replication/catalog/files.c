@@ -604,6 +604,9 @@ raft_files_rows_to_send(const RaftChanges *changes, List *classes)
 	{
 		if (change->old != NULL && change->new != NULL && change->file_source != change->oid)
 			change->old->is_canceled = change->new->is_canceled = false;
+		if (change->old != NULL && change->new != NULL)
+			change->new->stays_in_default = !OidIsValid(NEW_FORM(change)->reltablespace) &&
+				!OidIsValid(RAFT_FORM(pg_class, change->old->row)->reltablespace);
 	}
 	foreach_ptr(RaftChange, row, classes)
 	{

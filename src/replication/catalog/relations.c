@@ -27,6 +27,7 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "replication/catalog/relations.h"
+#include "replication/catalog/rows.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/writeset/decode.h"
@@ -367,8 +368,10 @@ raft_relations_complete_class(RaftRelations *relations, HeapTuple sent, HeapTupl
 		has_storage ? form->relfilenode : InvalidOid;
 	form->relfilenode = InvalidOid;
 	form->reltuples = -1;
-	if (IsCatalogRelationOid(form->oid))	/* it stays even if pg_global has another name here */
-		form->reltablespace = RAFT_FORM(pg_class, old)->reltablespace;
+
+	/* A catalog stays where it is even if pg_global has another name here. */
+	if (IsCatalogRelationOid(form->oid) || form->reltablespace == RAFT_SAME_TABLESPACE)
+		form->reltablespace = old != NULL ? RAFT_FORM(pg_class, old)->reltablespace : InvalidOid;
 	if (IsCatalogRelationOid(form->oid) ||
 		(!has_storage && old != NULL && change->old_kind == form->relkind))
 		row = copy_local_columns(row, old);

@@ -130,6 +130,9 @@ deform_row(const RaftCatalog *catalog, HeapTuple tuple, Values *row)
 
 /* --- sending --- */
 
+/* How RAFT_SAME_TABLESPACE is sent.  PostgreSQL reserves this prefix. */
+#define SAME_TABLESPACE_NAME	"pg_same"
+
 void
 raft_rows_send_header(StringInfo out)
 {
@@ -144,7 +147,8 @@ raft_rows_send_header(StringInfo out)
 static const char *
 tablespace_name(Datum oid)
 {
-	const char *name = get_tablespace_name(DatumGetObjectId(oid));
+	const char *name = DatumGetObjectId(oid) == RAFT_SAME_TABLESPACE ? SAME_TABLESPACE_NAME :
+		get_tablespace_name(DatumGetObjectId(oid));
 
 	return name != NULL ? name : "";
 }
@@ -246,6 +250,8 @@ find_tablespace(const RaftCatalog *catalog, const char *name)
 	static bool has_warned;		/* there can be thousands of such rows */
 	Oid			oid = name[0] == '\0' ? InvalidOid : get_tablespace_oid(name, true);
 
+	if (strcmp(name, SAME_TABLESPACE_NAME) == 0)
+		return RAFT_SAME_TABLESPACE;
 	if (name[0] != '\0' && !OidIsValid(oid) && !has_warned)
 	{
 		has_warned = true;

@@ -36,6 +36,12 @@ typedef struct RaftRow
 } RaftRow;
 
 /*
+ * As pg_class.reltablespace of a row that is sent or received: each node keeps the tablespace in
+ * which it has the relation.  No tablespace has this OID.
+ */
+#define RAFT_SAME_TABLESPACE	((Oid) 1)
+
+/*
  * Reads a 32-bit number in network byte order, as pq_sendint32() appends it, from "in".  Raises
  * ERROR XX001 if the data end before it.
  */

@@ -188,6 +188,47 @@ raft_fallback_locks_choose(int flags, const List *locks, const List *tables, boo
 	return fallback_locks;
 }
 
+/* Returns true if the current transaction may have inserted a row and deleted it again. */
+static bool
+has_deleted_own_row(const RaftTableWrites *writes)
+{
+	RaftWriteCounts counts = raft_write_counts(writes->file.table);
+	RaftTids	old;
+	RaftTids	new;
+	RaftTidCursor cursor = {0};
+	ItemPointerData tid;
+
+	if (counts.deleted == 0 || counts.deleted + raft_count_updates(counts) == counts.rows)
+		return false;
+	old = raft_tids_copy(&writes->old);
+	new = raft_tids_copy(&writes->new);
+	raft_tids_sort(&old);
+	raft_tids_sort(&new);
+	while (raft_tids_next(&old, &cursor, &tid))
+	{
+		if (raft_tids_contain(&new, &tid))
+			return true;
+	}
+	return false;
+}
+
+List *
+raft_fallback_locks_for_keys(void)
+{
+	List	   *fallback_locks = NIL;
+	slist_iter	item;
+
+	slist_foreach(item, raft_capture_files())
+	{
+		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, item.cur);
+
+		if (!IsCatalogRelationOid(writes->file.table) && has_deleted_own_row(writes))
+			fallback_locks = add_fallback_lock(fallback_locks, writes->file.table,
+											   FALLBACK_LOCK_WRITE);
+	}
+	return fallback_locks;
+}
+
 /* Returns RAFT_IN_DOUBT_UPSERT, RAFT_IN_DOUBT_MOVES or 0 for the top node of a plan. */
 static int
 plan_flag(const Plan *plan)

@@ -178,6 +178,12 @@ extern int	raft_fallback_locks_flags(void);
  */
 extern List *raft_fallback_locks_choose(int flags, const List *locks, const List *tables, bool is_applied);
 
+/*
+ * Returns the fallback table locks that stand for the keys which the current transaction has
+ * inserted and deleted again.  Others wait for these keys here, but a net effect leaves them out.
+ */
+extern List *raft_fallback_locks_for_keys(void);
+
 /* Like raft_fallback_locks_before_query(), for a utility statement. */
 extern void raft_fallback_locks_before_statement(Node *statement);
 

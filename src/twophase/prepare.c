@@ -240,7 +240,7 @@ encode_entry(const char *gid)
 	refuse_if(raft_cross_group_request_id() != NULL,
 			  "changed roles or databases of another Raft group");
 	locks = raft_held_locks();
-	raft_held_locks_encode(&entry->data, locks);
+	raft_held_locks_encode(&entry->data, list_concat(raft_fallback_locks_for_keys(), locks));
 	raft_chunks_finish();
 	return locks;
 }

@@ -71,27 +71,6 @@ sub has_fallback_lock
 	  && ++$Trial::counts{'stopped by wider locks'};
 }
 
-# Notes, after a line has run, whether a transaction that is open or undecided may have set statistics by hand.
-sub note_line
-{
-	my ($trial, $line, $succeeded) = @_;
-
-	$trial->{has_set_statistics} ||= $succeeded && $line =~ /UPDATE pg_class SET reltuples/;
-	$trial->{has_set_statistics} &&= undecided($trial) || $trial->in_transaction;
-	return;
-}
-
-# Is this timeout of the plain server about such a row, which a new leader does not lock?  For that, see test/excuses.
-sub has_lost_lock
-{
-	my ($trial, $timeout) = @_;
-
-	return
-		 $trial->{taken_over}
-	  && $trial->{has_set_statistics}
-	  && ($timeout->{W} // '') =~ /relation "pg_class"/;
-}
-
 # Runs a line that may end a session's transaction, such as PREPARE TRANSACTION, and returns whether it has
 # succeeded.  The group goes first, so that the plain server can follow if it refuses.
 sub end_block

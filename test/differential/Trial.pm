@@ -393,7 +393,7 @@ sub try_meanwhile
 
 	if ($expected->{C} eq '55P03')
 	{
-		return undef if !Prepared::undecided($self) || Prepared::has_lost_lock($self, $expected);
+		return undef if !Prepared::undecided($self);
 		Checks::found(outcome => 'only the plain server waits for a prepared transaction')
 		  if $try->($group, 1)->{C} eq '00000';
 		$counts{'stopped by a prepared transaction'}++;
@@ -537,7 +537,6 @@ sub run
 	$self->{slots}->note_states(@{ $self->{states} // [] }) if $self->{slots};
 	my $succeeded = $self->run_line($line);
 
-	Prepared::note_line($self, $line, $succeeded);
 	Overlaps::after_line($self, $line, $succeeded);
 	$self->{sequences}->expect_noise if $line =~ /ROLLBACK|EXCEPTION/;
 	$self->compare_sequences         if !$overlaps;

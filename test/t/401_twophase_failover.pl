@@ -94,7 +94,8 @@ $joe->run(
 	join '',
 	map {
 		"CREATE TABLE $_ (id int PRIMARY KEY, v int); INSERT INTO $_ SELECT generate_series(1, 200), 0;"
-	} qw(item parent seat shared mutex coded upserted skipped duty report altered emptied granted twice)
+	} qw(item parent seat shared mutex coded upserted skipped duty report altered emptied granted twice
+	  passing regranted counted)
 );
 $joe->run(
 	q{CREATE TABLE child (id int REFERENCES parent); CREATE TABLE ticket (id int REFERENCES seat);
@@ -109,7 +110,7 @@ $joe->run(
 	CREATE SEQUENCE lowered START 5000; CREATE SEQUENCE restarted START 5000;
 	CREATE SEQUENCE unrestarted START 5000; ALTER TABLE emptied ADD number serial;
 	CREATE TABLE reloaded AS SELECT 1 AS id; ALTER TABLE reloaded ADD number serial;
-	CREATE SCHEMA home;
+	CREATE SCHEMA home; GRANT SELECT ON regranted TO ann; GRANT USAGE ON SCHEMA home TO ann;
 	CREATE TYPE pair AS (a int, b text); CREATE TYPE mood AS ENUM ('sad');
 	CREATE TABLE typed AS SELECT '(1,x)'::pair, 'sad'::mood, 0 AS v;
 	CREATE TABLE dropped (p pair DEFAULT '(1,x)'); SELECT lo_from_bytea(7001, 'old')});
@@ -251,6 +252,7 @@ my %transactions = (
 	code   => 'UPDATE coded SET code = 1, v = v + 1 WHERE id = 1',
 	move   => 'UPDATE job SET state = 1, v = v + 1 WHERE id = 1',
 	upsert => 'INSERT INTO upserted VALUES (1) ON CONFLICT (id) DO UPDATE SET v = 1 WHERE false',
+	undo   => 'INSERT INTO passing VALUES (0); DELETE FROM passing WHERE id = 0',
 	skip   => 'DELETE FROM skipped WHERE id = 1',
 	duty   => "$serializable; UPDATE duty SET v = 1 + (SELECT sum(v) FROM duty) WHERE id = 1",
 	token1 => "DELETE FROM token WHERE $one_token",
@@ -266,6 +268,7 @@ my %definitions = (
 	drop    => 'DROP TABLE dropped',
 	home    => 'CREATE TABLE home.guest (id int)',
 	grant   => 'GRANT SELECT ON granted TO ann',
+	regrant => 'GRANT SELECT ON regranted TO ann; GRANT USAGE ON SCHEMA home TO ann',
 	restart => 'ALTER SEQUENCE restarted RESTART 7',
 	index1  => 'CREATE INDEX twice1 ON twice (v)',
 	index2  => 'CREATE INDEX twice2 ON twice (v, id)',
@@ -280,6 +283,7 @@ prepare($_, "SET LOCAL ROLE $_", $admin) foreach qw(leaver maiden);
 $main->run('DROP ROLE leaver; ALTER ROLE maiden RENAME TO married');
 prepare('lo',   $transactions{lo});
 prepare($_,     $definitions{$_}) foreach sort keys %definitions;
+prepare('statistics', q{UPDATE pg_class SET reltuples = 7 WHERE relname = 'counted'}, $admin);
 prepare('role', 'CREATE ROLE newcomer LOGIN IN ROLE joe', $main);
 passes(
 	q{ALTER TYPE pair ADD ATTRIBUTE c int, DROP ATTRIBUTE b; ALTER TYPE mood RENAME VALUE 'sad' TO 'glad'},
@@ -329,6 +333,10 @@ waits($_->[1], "after a failover, $_->[0] stays locked")
 	[ 'a row whose update changed nothing', 'DELETE FROM mutex WHERE id = 1' ],
 	[ 'a row that ON CONFLICT left alone',  'DELETE FROM upserted WHERE id = 1' ],
 	[ 'a row that a trigger skipped',       'UPDATE skipped SET v = 1 WHERE id = 1' ],
+	[ 'a key that was inserted and deleted', 'INSERT INTO passing VALUES (0)' ],
+	[ 'a table whose GRANT changed nothing', 'REVOKE SELECT ON regranted FROM ann' ],
+	[ 'a schema whose GRANT changed nothing', 'REVOKE USAGE ON SCHEMA home FROM ann' ],
+	[ 'a table whose statistics were set', 'GRANT SELECT ON counted TO ann' ],
 	[ 'the table of LOCK TABLE',            'INSERT INTO report VALUES (0)' ],
 	[ 'the definition of a written table',  'ALTER TABLE child ADD x int' ],
 	[ 'an altered table',                   'SELECT FROM altered' ],
@@ -372,7 +380,7 @@ is(code($joe, "COMMIT PREPARED '$_'"), '42704', "the decided transaction \"$_\" 
 my %waiters =
   map { $_ => blocked("UPDATE $_ SET v = v + 1 WHERE id = 1 RETURNING v") } qw(item coded job);
 my $indexer = blocked('CREATE INDEX CONCURRENTLY ON bulk (length(body))');
-is(commit(reverse sort keys %transactions, keys %definitions),
+is(commit(reverse sort 'statistics', keys %transactions, keys %definitions),
 	'', 'a new leader commits prepared transactions in any order');
 $cluster->client($leader, dbname => 'postgres')->run("COMMIT PREPARED 'role'");
 is($waiters{ $_->[0] }->answer->{rows}[0][0], 2, "an UPDATE that has waited finds the row $_->[1]")

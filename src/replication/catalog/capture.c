@@ -203,7 +203,7 @@ decide_replication(RaftChanges *changes)
  * replicated catalog.
  */
 static void
-capture_changes(void)
+capture_changes(bool will_prepare)
 {
 	MemoryContext context;
 
@@ -211,7 +211,7 @@ capture_changes(void)
 		return;
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	PushActiveSnapshot(GetTransactionSnapshot());
-	decide_replication(raft_changes_find(FirstCommandId, true));
+	decide_replication(raft_changes_find(FirstCommandId, true, will_prepare));
 	PopActiveSnapshot();
 	MemoryContextSwitchTo(context);
 }
@@ -225,7 +225,7 @@ raft_catalog_xact_event(XactEvent event)
 	old_tables = NULL;
 	needs_entry = false;
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
-		capture_changes();
+		capture_changes(event == XACT_EVENT_PRE_PREPARE);
 }
 
 const RaftChanges *

@@ -20,6 +20,7 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_operator.h"
+#include "catalog/pg_sequence.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -47,6 +48,7 @@ typedef struct State
 typedef struct Search
 {
 	RaftChanges *changes;		/* the result of raft_changes_find(), filled in catalog by catalog */
+	bool		will_prepare;	/* true if the transaction is about to be prepared */
 	State		before;			/* the catalogs without this transaction's changes */
 	State		after;			/* the catalogs with this transaction's changes */
 	const RaftCatalog *catalog; /* the catalog that is being searched */
@@ -273,6 +275,18 @@ is_same(const RaftChange *old, const RaftChange *new)
 		 RAFT_FORM(pg_index, old->row)->indisvalid == RAFT_FORM(pg_index, new->row)->indisvalid);
 }
 
+/*
+ * Returns true if an update for which is_same() holds may stem from TRUNCATE, REINDEX or the restart
+ * of a sequence.  These lock the relation, and are not to count as DDL.
+ */
+static bool
+is_storage_change(const RaftChange *old, const RaftChange *new)
+{
+	if (new->catalog->oid == RelationRelationId)
+		return RAFT_FORM(pg_class, old->row)->relfilenode != RAFT_FORM(pg_class, new->row)->relfilenode;
+	return new->catalog->oid == SequenceRelationId || new->catalog->oid == IndexRelationId;
+}
+
 /* Returns the hash table entry for the checksum of a row, creating an empty one if necessary. */
 static Bucket *
 bucket_of(HTAB *buckets, const RaftChange *change)
@@ -297,9 +311,11 @@ bucket_of(HTAB *buckets, const RaftChange *change)
  * Sets is_canceled in each pair of an old and a new row version (RaftChange) that differ only in
  * local columns, so that neither is sent.  VACUUM FULL, for example, changes only relfilenode and
  * statistics in pg_class.
+ *
+ * A prepared transaction sends such a pair nevertheless, so that a new leader locks the row.
  */
 static void
-cancel_pairs(List *rows)
+cancel_pairs(List *rows, bool will_prepare)
 {
 	HTAB	   *buckets = raft_hash_create("raft_pg old rows", 16, sizeof(uint64), sizeof(Bucket),
 										   CurrentMemoryContext);
@@ -322,7 +338,8 @@ cancel_pairs(List *rows)
 
 		foreach_ptr(RaftChange, old, candidates)
 		{
-			if (!old->is_canceled && !new->is_canceled && is_same(old, new))
+			if (!old->is_canceled && !new->is_canceled && is_same(old, new) &&
+				(!will_prepare || is_storage_change(old, new)))
 				old->is_canceled = new->is_canceled = true;
 		}
 	}
@@ -346,7 +363,7 @@ search_catalog(Search *search, const RaftCatalog *catalog)
 	table_close(relation, AccessShareLock);
 	if (catalog->oid == IndexRelationId && search->rows != NIL)
 		use_validity_for_group(search);
-	cancel_pairs(search->rows);
+	cancel_pairs(search->rows, search->will_prepare);
 	return search->rows;
 }
 
@@ -397,9 +414,9 @@ raft_changes_catalogs(void)
  * pg_depend, which we must find as well.
  */
 RaftChanges *
-raft_changes_find(CommandId since, bool is_final)
+raft_changes_find(CommandId since, bool is_final, bool will_prepare)
 {
-	Search		search = {.changes = palloc0(sizeof(RaftChanges))};
+	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.will_prepare = will_prepare};
 	List	   *written = raft_changes_catalogs();
 	List	   *classes = NIL;
 

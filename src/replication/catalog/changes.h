@@ -64,12 +64,12 @@ extern List *raft_changes_catalogs(void);
  * Returns the net changes of the current transaction in the replicated catalogs, from the command
  * "since" on, allocated in the current memory context.  With "is_final", also creates the
  * triggers that capture the writes to new tables, and drops those of tables that are no longer
- * replicated.
+ * replicated.  With "will_prepare", the changes include updates that have no effect.
  *
  * Call this with an active snapshot.  If the changes cannot be replicated, for example because a
  * column of a permanent table depends on a temporary object, raises ERROR 0A000 if "is_final", and
  * otherwise sets is_refused in the result.
  */
-extern RaftChanges *raft_changes_find(CommandId since, bool is_final);
+extern RaftChanges *raft_changes_find(CommandId since, bool is_final, bool will_prepare);
 
 #endif							/* RAFT_CATALOG_CHANGES_H */

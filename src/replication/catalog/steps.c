@@ -110,7 +110,7 @@ find_step(void)
 	RaftChanges *changes;
 
 	PushActiveSnapshot(GetTransactionSnapshot());
-	changes = raft_changes_find(sent.since, false);
+	changes = raft_changes_find(sent.since, false, false);
 	raft_catalog_check_oid_aliases(changes);
 	PopActiveSnapshot();
 	if (!changes->is_refused && is_streamable(changes))

@@ -50,7 +50,7 @@ sub blocks_readers
 }
 
 # Have two undecided transactions both indexed a table, or the like?  A new leader may then warn that it cannot
-# prepare both: see test/excuses.
+# prepare both, which Checks.pm excuses.
 sub share_ddl
 {
 	my ($trial) = @_;

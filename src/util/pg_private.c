@@ -68,18 +68,36 @@ raft_stack_extend(bool is_extended)
 						   NULL);
 }
 
-/* Returns PostgreSQL's record of a built-in setting. */
+#if PG_VERSION_NUM < 160000
+/* Comparator for bsearch() in get_guc_variables(), which guc_name_compare() has sorted. */
+static int
+compare_setting(const void *name, const void *record)
+{
+	const char *a = name;
+	const char *b = (*(struct config_generic *const *) record)->name;
+
+	for (; *a != '\0' && *b != '\0'; a++, b++)
+	{
+		int			difference = (char) pg_ascii_tolower(*a) - (char) pg_ascii_tolower(*b);
+
+		if (difference != 0)
+			return difference;
+	}
+	return (*a != '\0') - (*b != '\0');
+}
+#endif
+
+/* Returns PostgreSQL's record of a setting, or NULL. */
 static struct config_generic *
 find_setting(const char *name)
 {
 #if PG_VERSION_NUM >= 160000
-	return find_option(name, false, false, ERROR);
+	return find_option(name, false, true, ERROR);
 #else
-	struct config_generic **record = get_guc_variables();
+	struct config_generic **record = bsearch(name, get_guc_variables(), GetNumConfigOptions(),
+											 sizeof(*record), compare_setting);
 
-	while (strcmp((*record)->name, name) != 0)
-		record++;
-	return *record;
+	return record != NULL ? *record : NULL;
 #endif
 }
 
@@ -404,8 +422,8 @@ raft_interrupts_hold(uint32 holdoffs)
 }
 
 /*
- * Returns the names of the custom settings that any role may set.  Relies on get_guc_variables(),
- * which unlike pg_settings also has the placeholders for settings that no library has defined.
+ * Returns the names of custom settings.  Relies on get_guc_variables(), which unlike pg_settings
+ * also has the placeholders for settings that no library has defined.
  */
 List *
 raft_custom_setting_names(void)
@@ -416,10 +434,25 @@ raft_custom_setting_names(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		if (strchr(all[i]->name, '.') != NULL && all[i]->context == PGC_USERSET)
+		if (strchr(all[i]->name, '.') != NULL &&
+			(all[i]->context == PGC_USERSET ||
+			 (all[i]->context == PGC_SUSET && all[i]->source != PGC_S_DEFAULT)))
 			names = lappend(names, pstrdup(all[i]->name));
 	}
 	return names;
+}
+
+/*
+ * Returns who may change a setting, and where its value comes from.  Relies on the setting's
+ * record: pg_settings is too slow for each row, and leaves out what the user may not see.
+ */
+GucContext
+raft_setting_context(const char *name, GucSource *source)
+{
+	const struct config_generic *record = find_setting(name);
+
+	*source = record != NULL ? record->source : PGC_S_DEFAULT;
+	return record != NULL ? record->context : PGC_USERSET;
 }
 
 /*

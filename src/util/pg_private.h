@@ -140,8 +140,14 @@ extern ssize_t raft_client_write_nowait(void *buffer, Size size);
 extern uint32 raft_interrupts_allow(void);
 extern void raft_interrupts_hold(uint32 holdoffs);
 
-/* Returns the names (char *) of this session's custom settings that any role may set. */
+/*
+ * Returns the names (char *) of this session's custom settings that any role may set, and of those
+ * that a superuser may set, and that do not have their default.
+ */
 extern List *raft_custom_setting_names(void);
+
+/* Returns a setting's context, and stores its value's source.  An undefined one is PGC_USERSET. */
+extern GucContext raft_setting_context(const char *name, GucSource *source);
 
 /* Changes attstorage of a column, numbered from 0, in this process's relcache entry alone. */
 extern void raft_set_cached_storage(Relation relation, int column, char storage);

@@ -232,17 +232,7 @@ like(
 	qr/WARNING: +functions of indexes do not get the leader's value of "default_text_search_config"/,
 	'followers warn of a setting whose value they refuse');
 
-must(
-	'RESET ROLE',
-	function('audit(int)', q{$1 || current_setting('log_statement')}),
-	'CREATE TABLE audited (i int); CREATE INDEX audited_i ON audited (audit(i))',
-	'SET LOCAL log_statement = ddl; INSERT INTO audited VALUES (1)');
-$cluster->catch_up;
-like(
-	log_of($followers[0]),
-	qr/permission denied to set parameter "log_statement"/,
-	"a superuser's setting is refused, even for a superuser's table");
-must('DROP TABLE audited');
+must('RESET ROLE');
 
 # --- other tables ---
 

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftPreload;
 use RaftShorthand qw(log_of);
 use Test::More;
 
@@ -98,6 +99,38 @@ must(join ';', item(1), kind(7), item(7), kind(8), item(8), kind(9));
 finds(q{item WHERE name_of(kind) IN ('k7', 'k8')},
 	2, 'a function finds the rows of a table whose own index calls one');
 
+my $constrain = 'ALTER TABLE kind ALTER name DROP NOT NULL; ALTER TABLE kind ALTER name SET NOT NULL';
+
+must(join ';', kind(10), item(10), kind(11), $constrain);
+finds(q{item WHERE name_of(kind) = 'k10'},
+	1, 'a function finds the rows of such a table although that gets a constraint');
+
+must(join ';', kind(12), item(12, 20_000), kind(13), 'CREATE UNIQUE INDEX ON kind (name)');
+finds(q{item WHERE name_of(kind) = 'k12'},
+	20_000, 'many rows find those of such a table although that gets an index');
+
+must(
+	'TRUNCATE item; CREATE MATERIALIZED VIEW sort AS TABLE kind; CREATE INDEX ON sort (shout(name))',
+	function('sort_of(int)', '(SELECT name FROM public.sort WHERE id = $1)'),
+	'CREATE INDEX item_sort ON item (sort_of(kind))');
+must(join ';', kind(14), 'REFRESH MATERIALIZED VIEW sort', item(14));
+finds(q{item WHERE sort_of(kind) = 'k14'}, 1, 'a function finds the rows of such a view after REFRESH');
+must(
+	'CREATE UNIQUE INDEX ON sort (id)',
+	join ';', kind(15), 'REFRESH MATERIALIZED VIEW CONCURRENTLY sort', item(15));
+finds(q{item WHERE sort_of(kind) = 'k15'}, 1, 'a function finds them after REFRESH CONCURRENTLY');
+
+my $intruder = RaftPreload::compile_module('intruder');
+must(
+	"RESET ROLE; CREATE FUNCTION insert_directly(regclass) RETURNS void LANGUAGE c AS '$intruder'",
+	'SET ROLE app; DROP INDEX item_sort; CREATE TABLE direct (i int); CREATE TABLE tally (i int)',
+	function('counted(int)', '(SELECT count(*) FROM public.direct) >= $1'),
+	'CREATE INDEX ON tally (counted(i))');
+must(q{SELECT insert_directly('direct'); INSERT INTO tally VALUES (1)});
+finds(q{tally WHERE counted(i) = 'true'}, 1, 'a function finds a row that C code has written');
+must(q{SELECT insert_directly('direct'); INSERT INTO tally SELECT 2 FROM generate_series(1, 20000)});
+finds(q{tally WHERE counted(i) = 'true'}, 20_001, 'streamed rows do not overtake such a row');
+
 must(
 	'CREATE TABLE tree (id int PRIMARY KEY, name text, parent int, children int DEFAULT 0)',
 	function('above(int)', '(SELECT name FROM public.tree WHERE id = $1)'),
@@ -107,6 +140,15 @@ must(
 	  INSERT INTO tree VALUES (3, 'leaf', 2); UPDATE tree SET children = 2 WHERE id = 2});
 finds(q{tree WHERE above(parent) = 'new'},
 	2, 'a function finds the rows of its own table that preceded an update');
+
+like(
+	$client->errors(
+		q{INSERT INTO tree VALUES (5, 'lost'); UPDATE tree SET parent = 5 WHERE id = 1;
+		  ALTER TABLE tree ALTER name SET NOT NULL}),
+	qr/^0A000 cannot replicate the order/,
+	'a transaction is refused if a function would miss rows of its own table in any order');
+is($client->errors('UPDATE tree SET children = 0; ALTER TABLE tree ALTER children SET NOT NULL'),
+	'', 'such a table can be filled by one statement, and then get a constraint');
 
 must(
 	q{INSERT INTO tree SELECT i, 'old' FROM generate_series(100, 20099) i;
@@ -160,6 +202,10 @@ must(
 	q{CREATE FUNCTION shown() RETURNS text LANGUAGE plpgsql
 		AS 'DECLARE t text; BEGIN SHOW app.shown INTO t; RETURN t; END'},
 	q{CREATE FUNCTION named(text) RETURNS text RETURN current_setting($1)},
+	q{CREATE TYPE tag AS (i int);
+	  CREATE FUNCTION tag_of(int) RETURNS tag RETURN ROW(current_setting('app.convert', true)::int)::tag;
+	  CREATE CAST (int AS tag) WITH FUNCTION tag_of},
+	q{CREATE DOMAIN allowed AS text CHECK (coalesce(VALUE = current_setting('app.domain', true), false))},
 	q{CREATE TABLE guarded AS SELECT 'x' AS name},
 	'ALTER TABLE guarded ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY',
 	q{CREATE POLICY mine ON guarded USING (name = current_setting('app.policy', true))});
@@ -169,6 +215,8 @@ foreach (
 	[ 'in an operator',     'app.operator', 'x', '1 OPERATOR(public.<%%>) 2' ],
 	[ 'in a default value', 'app.given',    'x', 'public.given()' ],
 	[ 'in a policy',        'app.policy',   'x', '(SELECT name FROM public.guarded)' ],
+	[ 'in a cast',          'app.convert',  3,   '($1::public.tag).i' ],
+	[ 'in a domain',        'app.domain',   'x', q{'x'::text::public.allowed} ],
 	[ 'by SHOW',            'app.shown',    'x', 'public.shown()' ],
 	[   'from pg_settings', 'geqo_effort',
 		7,                  q{(SELECT setting FROM pg_settings WHERE name = 'geqo_effort')} ],
@@ -198,6 +246,59 @@ finds(q{reader1 WHERE reads1(i) = 'y'},
 	1, 'a function gets the setting that a view reads since it was replaced');
 must(map { "DROP TABLE reader$_" } 1 .. $n);
 
+# With app.modulus = 10, the keys 1 and 11 are equal.  Readers compare them as they are.
+must(
+	q{RESET ROLE; CREATE FUNCTION bucket(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+		BEGIN RETURN $1 % coalesce(nullif(current_setting('app.modulus', true), '')::int, 100); END $$},
+	'CREATE OPERATOR CLASS bucket_ops FOR TYPE int USING hash AS OPERATOR 1 =, FUNCTION 1 bucket(int)',
+	'SET ROLE app; CREATE TABLE hashed (i int); CREATE INDEX ON hashed USING hash (i bucket_ops)',
+	'SET app.modulus = 10; INSERT INTO hashed VALUES (11)',
+	q{RESET ROLE; ALTER FUNCTION bucket SET app.modulus = 10; SET ROLE app});
+finds('hashed WHERE i = 11', 1, 'the function of an operator class gets a setting that it reads');
+
+must(
+	function('logged(int)', q{current_setting('log_temp_files')}),
+	'CREATE TABLE audit (i int); CREATE INDEX ON audit (logged(i))',
+	'RESET ROLE; SET log_temp_files = 7; SET ROLE app; INSERT INTO audit VALUES (1)');
+finds(q{audit WHERE logged(i) = '7kB'},
+	1, 'a function gets a setting that only a superuser may change');
+
+# PL/pgSQL is not loaded yet, so any role can set this placeholder.
+reconnect;
+must(
+	q{CREATE FUNCTION claimed(int) RETURNS text IMMUTABLE
+		RETURN current_setting('plpgsql.variable_conflict')},
+	'CREATE TABLE claim (i int); CREATE INDEX ON claim (claimed(i))',
+	'SET plpgsql.variable_conflict = use_column; INSERT INTO claim VALUES (1)');
+$cluster->catch_up;
+is( $cluster->value(
+		$follower,
+		q{SET enable_seqscan = off; SELECT count(*) FROM claim WHERE claimed(i) = 'use_column'}),
+	0,
+	'followers do not take such a value from a role that has no right to it');
+
+reconnect;
+foreach my $name (qw(dynamic_library_path zero_damaged_pages))
+{
+	like(
+		$client->errors(
+			join ';',
+			'RESET ROLE; TRUNCATE audit',
+			function('hidden(int)', "current_setting('$name')"),
+			"CREATE INDEX ON audit (hidden(i)); SET LOCAL $name = on; INSERT INTO audit VALUES (2)"),
+		qr/^0A000 an index cannot depend on this session's value/,
+		"a write is refused if a function reads what followers must not get: $name");
+}
+
+must(
+	function('zoned(int)', q{current_setting('TimeZone')}),
+	q{CREATE TABLE visit (i int); SET TimeZone = 'Asia/Tokyo'; CREATE INDEX ON visit (zoned(i))},
+	q{SET TimeZone = 'Europe/Paris'},
+	'BEGIN; INSERT INTO visit VALUES (0); ROLLBACK',
+	'INSERT INTO visit VALUES (1)',
+	q{SET TimeZone = 'Asia/Dubai'; INSERT INTO visit VALUES (2); RESET TimeZone},
+	'DELETE FROM visit WHERE i = 2; DROP TABLE audit, claim');
+
 # --- the privilege EXECUTE ---
 
 must(
@@ -225,6 +326,8 @@ $cluster->client($follower)->value('SELECT raft_repair()');
 $cluster->becomes([$follower], $invalid, '',
 	'after a snapshot, a node builds an index whose function the owner may not execute');
 $cluster->repairs;
+finds(q{visit WHERE zoned(i) = 'Europe/Paris'},
+	1, "after a snapshot, an index that was created empty has its first writer's settings");
 $leader = $cluster->lead($follower);
 ($follower) = $cluster->others($leader);
 reconnect;
@@ -242,6 +345,15 @@ must(
 	'CREATE TABLE vault (t text); CREATE INDEX vault_mighty ON vault (mighty(t))',
 	'CREATE INDEX vault_native ON vault (native(t)); ALTER TABLE vault OWNER TO keeper',
 	q{INSERT INTO vault VALUES ('a')});
+finds("vault WHERE $_(t) = 'a'", 1, "followers call the function $_ for a writer that may execute it")
+  foreach qw(mighty native);
+
+# The owner makes a predicate that only followers find true.
+must(
+	'DROP INDEX vault_mighty, vault_native; TRUNCATE vault; SET ROLE keeper',
+	function('elsewhere(text)', 'pg_backend_pid() <> ' . $client->value('SELECT pg_backend_pid()')),
+	map({"CREATE INDEX vault_$_ ON vault ($_(t)) WHERE elsewhere(t) = 'true'"} qw(mighty native)),
+	q{INSERT INTO vault VALUES ('a'); RESET ROLE});
 $cluster->catch_up;
 is( $cluster->value($follower, $invalid),
 	'vault_mighty vault_native',
@@ -251,5 +363,30 @@ $cluster->becomes([$follower], $invalid, '',
 	'such indexes are built when the owner may execute their functions');
 like($client->errors(q{SELECT raft.call_for_index('pi'::regproc)}),
 	qr/^42501/, 'SQL cannot call raft.call_for_index()');
+
+# --- events in place of stages ---
+
+foreach my $name ($cluster->names)
+{
+	$cluster->node($name)->append_conf('postgresql.conf', 'wal_level = logical');
+	$cluster->node($name)->restart;
+}
+$cluster->settle;
+$leader = $cluster->leader;
+reconnect;
+
+must(join ';', kind(20), item(20), kind(21), $constrain);
+must(join ';', kind(22), item(20), $constrain, item(22, 20_000), kind(23));
+finds(q{item WHERE name_of(kind) IN ('k20', 'k22')},
+	20_002, 'with events, a function finds the rows of an indexed table that gets a constraint');
+must(q{SELECT insert_directly('direct'); INSERT INTO tally VALUES (3)});
+finds(q{tally WHERE counted(i) = 'true'},
+	20_002, 'with events, it finds a row that C code has written');
+like(
+	$client->errors(
+		q{INSERT INTO tree VALUES (5000, 'lost'); UPDATE tree SET parent = 5000 WHERE id = 1;
+		  ALTER TABLE tree ALTER name SET NOT NULL}),
+	qr/^0A000 cannot replicate the order/,
+	'with events, a transaction for which no order is right is refused, too');
 
 done_testing();

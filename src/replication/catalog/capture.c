@@ -14,6 +14,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/relation.h"
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_partitioned_table.h"
@@ -51,6 +52,9 @@ static RaftChanges *captured = NULL;
 static bool needs_entry = false;	/* true if the committing transaction needs a log entry for
 									 * catalog rows, a rewritten relation or a rebuilt index */
 static List *reindexed = NIL;	/* OIDs of the indexes that other nodes rebuild in the background */
+
+/* True if record_first_writer() has changed rows of raft.indexes, which the entry must carry. */
+static bool is_first_writer = false;
 
 /*
  * The encoded description of the materialized views that the committing transaction has refreshed
@@ -216,6 +220,29 @@ capture_changes(bool will_prepare)
 	MemoryContextSwitchTo(context);
 }
 
+/* Calls raft_creator_record_writer() for each table that this transaction may have found empty. */
+static void
+record_first_writer(void)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, raft_capture_files())
+	{
+		const RaftTableWrites *writes = slist_container(RaftTableWrites, link, iter.cur);
+		Relation	table;
+
+		if (!writes->may_be_first || writes->settings_vary ||
+			!raft_is_current_xid(writes->first_xid) ||
+			(table = try_relation_open(writes->file.table, AccessShareLock)) == NULL)
+			continue;
+		PushActiveSnapshot(GetTransactionSnapshot());
+		if (table->rd_rel->relfilenode == writes->file.file)
+			is_first_writer |= raft_creator_record_writer(table, writes->first_settings);
+		PopActiveSnapshot();
+		relation_close(table, AccessShareLock);
+	}
+}
+
 void
 raft_catalog_xact_event(XactEvent event)
 {
@@ -223,9 +250,11 @@ raft_catalog_xact_event(XactEvent event)
 	refreshes = NULL;
 	reindexed = NIL;
 	old_tables = NULL;
-	needs_entry = false;
-	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
-		capture_changes(event == XACT_EVENT_PRE_PREPARE);
+	needs_entry = is_first_writer = false;
+	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
+		return;
+	record_first_writer();
+	capture_changes(event == XACT_EVENT_PRE_PREPARE);
 }
 
 const RaftChanges *
@@ -561,14 +590,16 @@ raft_catalog_encode_rows(RaftStream *stream, const RaftChanges *changes)
 
 	if (refreshes != NULL)
 		raft_segment_append(&stream->data, RAFT_SEGMENT_REFRESH, refreshes->data, refreshes->len);
-	if (changes == NULL)
+	if (changes == NULL && !is_first_writer)
 		return;
-	raft_role_names_lock();
 	PushActiveSnapshot(GetTransactionSnapshot());
-	output = send_changes(stream, changes);
-	send_all_invalidations(&output);
-	end_output(&output);
-
+	if (changes != NULL)
+	{
+		raft_role_names_lock();
+		output = send_changes(stream, changes);
+		send_all_invalidations(&output);
+		end_output(&output);
+	}
 	settings = raft_segment_begin(&stream->data, RAFT_SEGMENT_INDEX_SETTINGS);
 	raft_creators_encode(&stream->data);
 	raft_segment_end(&stream->data, settings);

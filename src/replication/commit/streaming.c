@@ -23,6 +23,9 @@
  */
 #include "replication/commit/streaming.h"
 
+#include "catalog/pg_attribute.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_index.h"
 #include "replication/builtins/xid_segment.h"
 #include "replication/catalog/steps.h"
 #include "replication/commit/chunks.h"
@@ -138,12 +141,14 @@ is_streamable(Relation table, const RaftTableWrites *writes)
  * Returns true if this table's rows must not be sent before COMMIT, because they would overtake the rows of
  * another table that were written earlier.  That order matters if an index of either table calls a
  * user-defined function, which might read the other table.  A new table has no capture triggers yet, so
- * only pgstat knows that it was written.  A redefined table is treated as written earlier
+ * only pgstat knows that it was written, as it does for the writes of C code.  A redefined table is treated as written earlier
  * (writeset/table_order.c).  Otherwise events never overtake each other.
  */
 static bool
 must_keep_order(const RaftTableWrites *writes)
 {
+	bool		has_ddl = raft_relation_is_written(AttributeRelationId) ||
+		raft_relation_is_written(IndexRelationId) || raft_relation_is_written(ConstraintRelationId);
 	slist_iter	iter;
 
 	slist_foreach(iter, raft_capture_files())
@@ -155,10 +160,15 @@ must_keep_order(const RaftTableWrites *writes)
 			return true;
 		if (other != writes && writes->calls_functions && raft_table_is_redefined(other))
 			return true;
+
+		/* Only the commit can find the right place for a net effect that is looked up. */
+		if (other->calls_functions && (has_ddl || other->is_out_of_order) &&
+			raft_table_looks_up(writes, other))
+			return true;
 	}
 	foreach_oid(other, writes->calls_functions ? raft_written_relations() : NIL)
 	{
-		if (raft_is_replicated(other) && !raft_is_captured(other))
+		if (raft_is_replicated(other) && (!raft_is_captured(other) || raft_uncaptured_exist(other)))
 			return true;
 	}
 	return false;
@@ -168,7 +178,7 @@ must_keep_order(const RaftTableWrites *writes)
 static bool
 holds_up_events(Relation table, const RaftTableWrites *writes)
 {
-	return raft_uncaptured_exist(table) || !is_streamable(table, writes) ||
+	return raft_uncaptured_exist(RelationGetRelid(table)) || !is_streamable(table, writes) ||
 		(writes->calls_functions && must_keep_order(writes)) ||
 		raft_events_would_lose_keys(table, writes);
 }
@@ -235,7 +245,7 @@ raft_streaming_consider(Relation table, RaftTableWrites *writes)
 	 * example, writes many rows before the trigger sees the first, and a subset of them might
 	 * violate a constraint.
 	 */
-	if (raft_uncaptured_exist(table))
+	if (raft_uncaptured_exist(RelationGetRelid(table)))
 		return;
 	if (writes->old.n > 0 && !raft_keeps_events() &&
 		raft_crosses(GROWTH, writes->n_captured / GROWTH > rows))

@@ -37,6 +37,7 @@
 #include "optimizer/optimizer.h"
 #include "pgstat.h"
 #include "postmaster/interrupt.h"
+#include "replication/indexes/function_settings.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/indexes/watchdog.h"
@@ -162,7 +163,8 @@ raft_index_stored_tree(HeapTuple row, AttrNumber column)
 /*
  * Returns true if the current user may not execute this function, but would gain nothing by it.
  * Such a function runs with the caller's privileges and is written in a trusted language, so a copy
- * of its source, which any role can read, would do the same.
+ * of its source, which any role can read, would do the same.  Or the writer of the current row may
+ * execute it: on the leader, the owner's index could then call it with any arguments.
  */
 static bool
 only_lacks_execute(Oid oid)
@@ -175,7 +177,8 @@ only_lacks_execute(Oid oid)
 		return false;
 	function = RAFT_FORM(pg_proc, raft_catalog_cached(PROCOID, oid, "function"));
 	language = raft_catalog_cached(LANGOID, function->prolang, "language");
-	return !function->prosecdef && RAFT_FORM(pg_language, language)->lanpltrusted;
+	return (!function->prosecdef && RAFT_FORM(pg_language, language)->lanpltrusted) ||
+		raft_index_writer_may_execute(oid);
 }
 
 /*

@@ -10,11 +10,16 @@
  * entry carries a copy.  The columns is_unbuilt and error describe only the local node, and are not
  * sent.
  *
+ * An index is often created on an empty table, by a tool whose settings differ from those of the
+ * application.  So the writer of a table's first rows takes the creator's place.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/indexes/creators.h"
 
+#include "access/heapam.h"
 #include "access/relation.h"
+#include "access/tableam.h"
 #include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/index.h"
@@ -24,9 +29,11 @@
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/function_settings.h"
 #include "server/tables/node.h"
+#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
@@ -68,8 +75,53 @@ raft_creator_record(Oid index)
 	if (!raft_index_row_read(index, &row))
 		row.search_path = raft_search_path();
 	needs.path = false;
+	raft_index_settings_check(&needs);
 	row.settings = raft_index_settings_get(&needs);
 	store_row(&row);
+}
+
+/* Returns true if another transaction has committed a row in the first n pages of a table. */
+static bool
+has_others_rows(Relation table, BlockNumber n)
+{
+	/* This snapshot takes no predicate locks. */
+	TableScanDesc scan = table_beginscan_strat(table, SnapshotSelf, 0, NULL, true, false);
+	HeapTuple	row;
+
+	heap_setscanlimits(scan, 0, n);
+	while ((row = heap_getnext(scan, ForwardScanDirection)) != NULL &&
+		   TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetRawXmin(row->t_data)))
+		continue;
+	table_endscan(scan);
+	return row != NULL;
+}
+
+bool
+raft_creator_record_writer(Relation table, const char *settings)
+{
+	bool		has_stored = false;
+
+	if (has_others_rows(table, 1))
+		return false;
+	settings = raft_index_settings_for_build(settings);
+	foreach_oid(index, RelationGetIndexList(table))
+	{
+		RaftIndexRow row;
+
+		if (list_member_oid(stored, index) || !raft_index_row_read(index, &row) ||
+			(row.settings != NULL && strcmp(row.settings, settings) == 0))
+			continue;
+
+		/* We do not wait for DDL, the maintenance worker, or another first writer. */
+		if (!has_stored && (has_others_rows(table, RelationGetNumberOfBlocks(table)) ||
+							!ConditionalLockRelation(table, ShareUpdateExclusiveLock) ||
+							!raft_index_row_read(index, &row)))
+			break;
+		row.settings = settings;
+		store_row(&row);
+		has_stored = true;
+	}
+	return has_stored;
 }
 
 /*

@@ -13,6 +13,7 @@
 #include "access/xact.h"
 #include "catalog/objectaccess.h"
 #include "lib/stringinfo.h"
+#include "utils/relcache.h"
 
 /*
  * Records this session's settings in raft.indexes as those with which every node is to build this
@@ -21,6 +22,12 @@
  * any setting.  The caller must have locked the table against DDL.
  */
 extern void raft_creator_record(Oid index);
+
+/*
+ * If only this transaction has rows in the table, records the settings with which it has written
+ * them for the table's indexes.  Returns true if that has changed raft.indexes.
+ */
+extern bool raft_creator_record_writer(Relation table, const char *settings);
 
 /* Updates the search paths that are recorded in raft.indexes after a schema has been renamed. */
 extern void raft_creators_rename_schema(const char *old_name, const char *new_name);

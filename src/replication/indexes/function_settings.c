@@ -10,7 +10,9 @@
  *
  * The values are encoded as a list that SplitGUCList() can parse.  Each item is "name=value"; or a
  * bare name, for a custom setting that is undefined in the session; or "*", which means that all
- * custom settings that are not listed are undefined.
+ * custom settings that are not listed are undefined.  From SQL version 1.1 on, "!name=value" is a
+ * setting that takes privileges, and "+=oid" a function that the row's writer may execute.  No role
+ * can forge these two, because no setting can have such a name.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,11 +20,18 @@
 
 #include "access/htup_details.h"
 #include "access/xact.h"
+#include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_amop.h"
+#include "catalog/pg_amproc.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_cast.h"
+#include "catalog/pg_constraint.h"
 #include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_opclass.h"
 #include "catalog/pg_operator.h"
 #include "catalog/pg_policy.h"
 #include "catalog/pg_proc.h"
@@ -33,6 +42,7 @@
 #include "parser/scansup.h"
 #include "replication/indexes/search_path.h"
 #include "replication/indexes/unbuilt_indexes.h"
+#include "server/tables/table.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
@@ -40,6 +50,7 @@
 #include "util/forced_settings.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
+#include "utils/acl.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -99,12 +110,13 @@ add_argument(RaftIndexNeeds *needs, const char *argument)
 typedef struct SettingScan
 {
 	RaftIndexNeeds *needs;
-	List	   *objects;		/* ObjectAddresses of the functions and relations that the index
-								 * may use, in the order in which we have found them */
+	List	   *objects;		/* ObjectAddresses of the functions, relations and types that the
+								 * index may use, in the order in which we have found them */
 	HTAB	   *known;			/* the same ObjectAddresses */
 	HTAB	   *names;			/* the ScannedNames that add_namesakes() has looked up */
 	List	   *literals;		/* the string literals that we have met */
 	bool		lists_settings; /* true if the index may read pg_settings */
+	bool		has_casts;		/* true once add_casts() has run */
 } SettingScan;
 
 typedef struct ScannedName
@@ -113,7 +125,7 @@ typedef struct ScannedName
 	NameData	name;
 } ScannedName;
 
-/* Adds a function or relation to scan->objects, unless it is there already. */
+/* Adds a function, relation or type to scan->objects, unless it is there already. */
 static void
 add_object(SettingScan *scan, Oid catalog, Oid oid)
 {
@@ -135,8 +147,8 @@ add_function(Oid function, void *scan)
 }
 
 /*
- * Adds all functions, operators or relations with this name to the scan, depending on "catalog".
- * They may be in any schema that is not temporary.
+ * Adds all functions, operators, relations or types with this name to the scan, depending on
+ * "catalog".  They may be in any schema that is not temporary.
  */
 static void
 add_namesakes(SettingScan *scan, Oid catalog, const char *name)
@@ -144,13 +156,14 @@ add_namesakes(SettingScan *scan, Oid catalog, const char *name)
 	ScannedName key = {.catalog = catalog};
 	ScanKeyData has_name;
 	Oid			index = catalog == ProcedureRelationId ? ProcedureNameArgsNspIndexId :
-		catalog == OperatorRelationId ? OperatorNameNspIndexId : ClassNameNspIndexId;
+		catalog == OperatorRelationId ? OperatorNameNspIndexId :
+		catalog == TypeRelationId ? TypeNameNspIndexId : ClassNameNspIndexId;
 
 	namestrcpy(&key.name, name);
 	if (!raft_hash_add(scan->names, &key))
 		return;
 
-	/* All three catalogs begin with the columns for the OID, the name and the schema. */
+	/* All four catalogs begin with the columns for the OID, the name and the schema. */
 	ScanKeyInit(&has_name, Anum_pg_proc_proname, BTEqualStrategyNumber, F_NAMEEQ,
 				NameGetDatum(&key.name));
 	foreach_tuple(row, raft_catalog_scan(catalog, index, &has_name, 1, NULL))
@@ -159,11 +172,44 @@ add_namesakes(SettingScan *scan, Oid catalog, const char *name)
 
 		if (isAnyTempNamespace(RAFT_FORM(pg_proc, row)->pronamespace))
 			continue;
-		if (catalog == RelationRelationId)
+		if (catalog == RelationRelationId || catalog == TypeRelationId)
 			add_object(scan, catalog, oid);
 		else
 			(void) add_function(catalog == OperatorRelationId ? get_opcode(oid) : oid, scan);
 	}
+}
+
+/* Adds the functions of all casts that users have created, since a cast need not be spelled out. */
+static void
+add_casts(SettingScan *scan)
+{
+	foreach_tuple(row, scan->has_casts ? NIL : raft_catalog_all(CastRelationId, NULL))
+	{
+		Form_pg_cast cast = RAFT_FORM(pg_cast, row);
+
+		if (cast->oid >= FirstNormalObjectId &&
+			!OidIsValid(getExtensionOfObject(CastRelationId, cast->oid)))
+			(void) add_function(cast->castfunc, scan);
+	}
+	scan->has_casts = true;
+}
+
+/* Adds the support functions and operators of an operator class, unless it is an extension's. */
+static void
+add_operator_class(SettingScan *scan, Oid class)
+{
+	Oid			family = get_opclass_family(class);
+
+	if (OidIsValid(getExtensionOfObject(OperatorClassRelationId, class)))
+		return;
+	foreach_tuple(row, raft_catalog_rows(AccessMethodProcedureRelationId,
+										 AccessMethodProcedureIndexId,
+										 Anum_pg_amproc_amprocfamily, family, NULL))
+		(void) add_function(RAFT_FORM(pg_amproc, row)->amproc, scan);
+	foreach_tuple(row, raft_catalog_rows(AccessMethodOperatorRelationId,
+										 AccessMethodStrategyIndexId,
+										 Anum_pg_amop_amopfamily, family, NULL))
+		(void) add_function(get_opcode(RAFT_FORM(pg_amop, row)->amopopr), scan);
 }
 
 /*
@@ -171,7 +217,7 @@ add_namesakes(SettingScan *scan, Oid catalog, const char *name)
  *
  * PostgreSQL cannot tell us which settings a function reads, and sending all settings would put the
  * secrets that sessions keep in them into the log.  The source may be in any language, so we take
- * each word before a parenthesis for a function, and any other for a relation.
+ * each word before a parenthesis for a function, and any other for a relation or a type.
  */
 static void
 scan_source(SettingScan *scan, const char *source)
@@ -202,7 +248,10 @@ scan_source(SettingScan *scan, const char *source)
 			add_argument(scan->needs,
 						 psprintf("'%s')", pnstrdup(next, strcspn(next, "';=" BLANKS))));
 		else
+		{
 			add_namesakes(scan, *next == '(' ? ProcedureRelationId : RelationRelationId, name);
+			add_namesakes(scan, TypeRelationId, name);
+		}
 		pfree(name);
 	}
 }
@@ -223,6 +272,8 @@ scan_tree(Node *node, void *arg)
 			add_object(scan, RelationRelationId, entry->relid);
 		return query_tree_walker((Query *) node, scan_tree, scan, 0);
 	}
+	if (IsA(node, CoerceToDomain))
+		add_object(scan, TypeRelationId, ((CoerceToDomain *) node)->resulttype);
 	if (IsA(node, Const) && value->consttype == TEXTOID && !value->constisnull)
 		scan->literals = lappend(scan->literals, TextDatumGetCString(value->constvalue));
 	if (IsA(node, FuncExpr) &&
@@ -271,13 +322,30 @@ scan_function(SettingScan *scan, Oid function)
 	}
 	value = raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_prosrc);
 	scan_source(scan, TextDatumGetCString(value));
+	if (VARSIZE_ANY_EXHDR(DatumGetPointer(value)) > 0)
+		add_casts(scan);
+}
+
+/* Scans what a cast to a domain evaluates.  Does nothing for another type. */
+static void
+scan_type(SettingScan *scan, Oid type)
+{
+	HeapTuple	row = SearchSysCacheCopy1(TYPEOID, ObjectIdGetDatum(type));
+
+	if (!HeapTupleIsValid(row) || RAFT_FORM(pg_type, row)->typtype != TYPTYPE_DOMAIN)
+		return;
+	add_object(scan, TypeRelationId, RAFT_FORM(pg_type, row)->typbasetype);
+	foreach_tuple(check, raft_catalog_rows(ConstraintRelationId, ConstraintTypidIndexId,
+										   Anum_pg_constraint_contypid, type, NULL))
+		scan_column(scan, ConstraintRelationId, check, Anum_pg_constraint_conbin);
 }
 
 /* Scans what reading a relation evaluates: the query of a view, or a table's policies. */
 static void
 scan_relation(SettingScan *scan, Oid relation)
 {
-	scan->needs->reads_relations |= OidIsValid(relation);
+	if (OidIsValid(relation))
+		scan->needs->relations = lappend_oid(scan->needs->relations, relation);
 	foreach_tuple(row, get_rel_relkind(relation) != RELKIND_VIEW ? NIL :
 				  raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
 									Anum_pg_rewrite_ev_class, relation, NULL))
@@ -287,7 +355,7 @@ scan_relation(SettingScan *scan, Oid relation)
 		scan_column(scan, PolicyRelationId, row, Anum_pg_policy_polqual);
 }
 
-/* Adds to *needs the settings that an index may read through these functions (OIDs) of its own. */
+/* Adds to *needs the settings that an index may read.  It calls these functions (OIDs) itself. */
 static void
 scan_index(RaftIndexNeeds *needs, Oid index, const List *functions)
 {
@@ -300,7 +368,19 @@ scan_index(RaftIndexNeeds *needs, Oid index, const List *functions)
 	};
 
 	foreach_oid(function, functions)
+	{
+		HeapTuple	row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+
 		(void) add_function(function, &scan);
+		if (HeapTupleIsValid(row) && !heap_attisnull(row, Anum_pg_proc_proacl, NULL))
+			needs->guarded = list_append_unique_oid(needs->guarded, function);
+	}
+	foreach_ptr(FormData_pg_depend, used,
+				raft_catalog_dependencies(RelationRelationId, index, NULL))
+	{
+		if (used->refclassid == OperatorClassRelationId)
+			add_operator_class(&scan, used->refobjid);
+	}
 	scan_column(&scan, IndexRelationId, raft_index_tuple_copy(index), Anum_pg_index_indexprs);
 	scan_column(&scan, IndexRelationId, raft_index_tuple_copy(index), Anum_pg_index_indpred);
 	for (int i = 0; i < list_length(scan.objects); i++)
@@ -310,6 +390,8 @@ scan_index(RaftIndexNeeds *needs, Oid index, const List *functions)
 		CHECK_FOR_INTERRUPTS();
 		if (object->classId == ProcedureRelationId)
 			scan_function(&scan, object->objectId);
+		else if (object->classId == TypeRelationId)
+			scan_type(&scan, object->objectId);
 		else
 			scan_relation(&scan, object->objectId);
 	}
@@ -362,7 +444,7 @@ raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
 	bool		formatted = calls || uses_formats(index, Anum_pg_index_indexprs) ||
 		uses_formats(index, Anum_pg_index_indpred);
 
-	if (functions != NIL)
+	if (calls)
 		scan_index(needs, index, functions);
 	needs->path |= path;
 	needs->formats |= formatted;
@@ -385,16 +467,40 @@ put_item(StringInfo out, const char *name, const char *value)
 }
 
 /*
+ * Returns true if a function on another node cannot be given this setting.  The log must not have
+ * what only superusers may see, and a developer option such as zero_damaged_pages could do harm.
+ */
+static bool
+stays_here(const char *name, GucContext context)
+{
+	int			flags = GetConfigOptionFlags(name, true);
+
+	return (flags & GUC_SUPERUSER_ONLY) != 0 ||
+		(context == PGC_SUSET && (flags & GUC_NOT_IN_SAMPLE) != 0);
+}
+
+/* Returns true for a setting of raft_pg. */
+static bool
+is_ours(const char *name)
+{
+	return pg_strncasecmp(name, RAFT_EXTENSION ".", strlen(RAFT_EXTENSION ".")) == 0;
+}
+
+/*
  * Appends "name=value" with this session's value of a setting to the comma-separated list in "out",
- * or just the name if the setting is undefined.  Skips raft_pg's own settings, and those that only
- * superusers may see.
+ * or just the name if the setting is undefined.  Skips raft_pg's own settings, and those that stay
+ * here.
  */
 static void
 put_named(StringInfo out, const char *name)
 {
-	if (pg_strncasecmp(name, RAFT_EXTENSION ".", strlen(RAFT_EXTENSION ".")) != 0 &&
-		(GetConfigOptionFlags(name, true) & GUC_SUPERUSER_ONLY) == 0)
-		put_item(out, name, GetConfigOption(name, true, false));
+	GucSource	source;
+	GucContext	context = raft_setting_context(name, &source);
+
+	/* We vouch for no placeholder, which any role may set before its library is loaded. */
+	if (!is_ours(name) && !stays_here(name, context))
+		put_item(out, context == PGC_SUSET && raft_sql_version() > 0 ? psprintf("!%s", name) : name,
+				 GetConfigOption(name, true, false));
 }
 
 /*
@@ -458,7 +564,74 @@ raft_index_settings_get(const RaftIndexNeeds *needs)
 	return out.data;
 }
 
+void
+raft_index_settings_check(const RaftIndexNeeds *needs)
+{
+	foreach_ptr(String, name, needs->names)
+	{
+		GucSource	source;
+		GucContext	context = raft_setting_context(strVal(name), &source);
+
+		if (source > PGC_S_DATABASE && source != PGC_S_OVERRIDE && !raft_is_worker() &&
+			!is_ours(strVal(name)) && stays_here(strVal(name), context))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("an index cannot depend on this session's value of \"%s\"",
+							strVal(name)),
+					 errdetail("A function of the index reads that setting, which is not sent to other nodes."),
+					 errhint("Set it for the function or the database, instead of the session or the role.")));
+	}
+}
+
+char *
+raft_index_settings_of_writer(const RaftIndexNeeds *needs)
+{
+	char	   *settings = raft_index_settings_get(needs);
+	StringInfoData out;
+
+	raft_index_settings_check(needs);
+	if (needs->guarded == NIL || raft_sql_version() == 0)
+		return settings;
+	initStringInfo(&out);
+	appendStringInfoString(&out, settings);
+	foreach_oid(function, needs->guarded)
+	{
+		if (raft_function_aclcheck(function, GetUserId(), ACL_EXECUTE) == ACLCHECK_OK)
+			put_item(&out, "+", psprintf("%u", function));
+	}
+	return out.data;
+}
+
+/* Returns the items of encoded settings, as strings. */
+static List *
+split_items(const char *settings)
+{
+	List	   *items;
+
+	if (!SplitGUCList(pstrdup(settings), ',', &items))
+		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED),
+						errmsg("the settings for an index are corrupted")));
+	return items;
+}
+
+char *
+raft_index_settings_for_build(const char *settings)
+{
+	StringInfoData out;
+
+	initStringInfo(&out);
+	foreach_ptr(const char, item, split_items(settings))
+	{
+		if (strstr(item, "search_path=") != item && strstr(item, "+=") != item)
+			put_item(&out, item, NULL);
+	}
+	return out.data;
+}
+
 /* --- applying the settings, in a worker --- */
+
+/* What raft_index_settings_use() was given last, or NULL.  In TopMemoryContext. */
+static char *in_use = NULL;
 
 /* The number of accepted values that set_value() remembers. */
 #define ACCEPTED_VALUES		64
@@ -490,11 +663,18 @@ report_refusal(const char *name, const ErrorData *error)
  * Raises an error (a warning, if we cannot catch it) if the value is invalid, or if changing the
  * setting takes privileges: the value comes from a session that may have had fewer privileges than
  * this process.  We pass the role pg_checkpoint merely because it has no privileges on settings.
+ *
+ * But if "!" precedes the name, the leader has checked the privileges of whoever chose the value,
+ * and the function has already run with it there.
  */
 static void
-set_unprivileged(void *item)
+set_item(void *item)
 {
-	(void) set_config_option_ext(((const char **) item)[0], ((const char **) item)[1], PGC_USERSET,
+	const char *name = ((const char **) item)[0];
+	bool		is_checked = name[0] == '!';
+
+	(void) set_config_option_ext(name + is_checked, ((const char **) item)[1],
+								 is_checked ? PGC_SUSET : PGC_USERSET,
 								 PGC_S_SESSION, ROLE_PG_CHECKPOINT, GUC_ACTION_LOCAL, true,
 								 raft_may_begin_subtransaction() ? ERROR : WARNING, false);
 }
@@ -516,7 +696,7 @@ remove_string(List **list, const char *string)
 }
 
 /*
- * Changes one setting as SET LOCAL would for a role without privileges, unless it has that value
+ * Changes one setting by set_item(), unless it has that value
  * already.  If the value is rejected, only logs a warning, once per setting and process.  A worker
  * catches the error in a subtransaction, because a check hook may raise an ERROR whatever level we
  * ask for.  An error of class 57, such as a query cancel, is rethrown.
@@ -529,7 +709,7 @@ static void
 set_value(const char *name, const char *value)
 {
 	static List *accepted = NIL;	/* of "name=value", the most recently used first */
-	const char *own = GetConfigOption(name, true, false);
+	const char *own = GetConfigOption(name + (name[0] == '!'), true, false);
 	const char *item[] = {name, value};
 	char	   *assignment;
 	ErrorData  *error = NULL;
@@ -539,13 +719,13 @@ set_value(const char *name, const char *value)
 		return;
 	assignment = psprintf("%s=%s", name, value);
 	if (remove_string(&accepted, assignment))
-		set_unprivileged(item);
+		set_item(item);
 	else
-		error = raft_call_catching_if_allowed(set_unprivileged, item);
+		error = raft_call_catching_if_allowed(set_item, item);
 	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
 		ReThrowError(error);
 	if (error != NULL)
-		report_refusal(name, error);
+		report_refusal(name + (name[0] == '!'), error);
 	else if (raft_is_worker())
 	{
 		if (list_length(accepted) == ACCEPTED_VALUES)
@@ -569,6 +749,7 @@ find_item(const List *items, const char *name)
 
 	foreach_ptr(const char, item, items)
 	{
+		item += item[0] == '!';
 		if (pg_strncasecmp(item, name, length) == 0 && strchr("=", item[length]) != NULL)
 			return item + length;
 	}
@@ -598,25 +779,21 @@ empty_undefined_settings(const List *items)
 const char *
 raft_index_settings_use(const char *settings, Relation table, const char *path)
 {
-	static char *previous = NULL;
-	List	   *items;
+	List	   *items = split_items(settings);
 	bool		has_undefined = false;
 
 	raft_assert(raft_is_restricted_read_only());
-	if (!SplitGUCList(pstrdup(settings), ',', &items))
-		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED),
-						errmsg("the settings for an index are corrupted")));
 
 	/*
 	 * Discard cached plans if the settings differ from the last call's.  The plans of a function's
 	 * queries contain the results of immutable calls with constant arguments.
 	 */
-	if (previous == NULL || strcmp(previous, settings) != 0)
+	if (in_use == NULL || strcmp(in_use, settings) != 0)
 	{
-		char	   *old = previous;
+		char	   *old = in_use;
 
 		ResetPlanCache();
-		previous = MemoryContextStrdup(TopMemoryContext, settings);
+		in_use = MemoryContextStrdup(TopMemoryContext, settings);
 		if (old != NULL)
 			pfree(old);
 	}
@@ -627,6 +804,8 @@ raft_index_settings_use(const char *settings, Relation table, const char *path)
 
 		if (name == NULL)
 			has_undefined = true;
+		else if (strcmp(name, "+") == 0)
+			continue;
 		else if (pg_strcasecmp(name, "search_path") != 0)
 			set_value(name, value);
 		else if (table != NULL)
@@ -643,6 +822,12 @@ raft_index_settings_use(const char *settings, Relation table, const char *path)
 	if (has_undefined)
 		empty_undefined_settings(items);
 	return path;
+}
+
+bool
+raft_index_writer_may_execute(Oid function)
+{
+	return in_use != NULL && find_item(split_items(in_use), psprintf("+=%u", function)) != NULL;
 }
 
 /* --- defaults, for indexes whose creator's settings are unknown --- */

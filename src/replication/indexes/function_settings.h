@@ -26,7 +26,9 @@ typedef struct RaftIndexNeeds
 								 * its name), so that all must be sent */
 	List	   *names;			/* names (String) of the settings that the functions read */
 	List	   *libraries;		/* file names (String) of the C libraries that they may call */
-	bool		reads_relations;	/* true if all this depends on the definitions of relations */
+	List	   *relations;		/* OIDs of the relations that they may read */
+	List	   *guarded;		/* OIDs of the functions that an index calls itself, and that not
+								 * every role may execute */
 	bool		calls_functions;	/* true if an index may call a user's function */
 } RaftIndexNeeds;
 
@@ -43,6 +45,24 @@ extern bool raft_index_needs_add(RaftIndexNeeds *needs, Oid index);
  * raft_index_settings_use() assumes for them.
  */
 extern char *raft_index_settings_get(const RaftIndexNeeds *needs);
+
+/*
+ * Raises ERROR 0A000 if a function names a setting that this session or its role has changed, and
+ * that other nodes cannot be given.
+ */
+extern void raft_index_settings_check(const RaftIndexNeeds *needs);
+
+/*
+ * Checks and returns the settings for a row whose index entries the current user has just made.
+ * They also say which of needs->guarded that user may execute.
+ */
+extern char *raft_index_settings_of_writer(const RaftIndexNeeds *needs);
+
+/* Returns what a build would use of these settings of a row. */
+extern char *raft_index_settings_for_build(const char *settings);
+
+/* Returns true if the settings in use are those of a row whose writer may execute this function. */
+extern bool raft_index_writer_may_execute(Oid function);
 
 /*
  * Gives this process the settings that raft_index_settings_get() has encoded in "settings", until the

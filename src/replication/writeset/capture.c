@@ -348,16 +348,19 @@ search_page(Relation table, ItemPointer tid, HASHACTION action, bool *found)
 
 /*
  * Records the current values of the settings on which the table's indexes depend, for a row
- * version whose index entries have just been made, or for all rows if the TID is NULL.
+ * version, or for all rows if the TID is NULL.  "is_writer" says that the current user has just
+ * made the index entries.
  *
  * We read the settings for each row, since even a trigger can change them.  If a TID is reused
  * after ROLLBACK TO, it is recorded twice, and raft_capture_settings() finds the newer record
  * first.
  */
 static void
-record_settings(Relation table, ItemPointer tid)
+record_settings(Relation table, ItemPointer tid, bool is_writer)
 {
-	char	   *settings = raft_index_settings_get(&raft_layout_of(table)->needs);
+	const RaftIndexNeeds *needs = &raft_layout_of(table)->needs;
+	char	   *settings = is_writer ? raft_index_settings_of_writer(needs) :
+		raft_index_settings_get(needs);
 	OffsetNumber offset = tid == NULL ? InvalidOffsetNumber : ItemPointerGetOffsetNumber(tid);
 	bool		found;
 	SettingsPage *page = search_page(table, tid, HASH_ENTER, &found);
@@ -405,6 +408,7 @@ check_first_new(Relation table, RaftTableWrites *writes)
 	writes->needs_settings = !IsCatalogRelation(table) && raft_layout_of(table)->needs_settings;
 	writes->calls_functions =
 		writes->needs_settings && raft_layout_of(table)->needs.calls_functions;
+	writes->names_relations = writes->calls_functions && raft_layout_of(table)->needs.relations != NIL;
 	if (table->rd_rel->relispartition && raft_layout_of(table)->has_oid_aliases)
 	{
 		/*
@@ -424,18 +428,22 @@ check_first_new(Relation table, RaftTableWrites *writes)
 /*
  * Adds a TID to the file's set of new row versions (is_new), or to its set of updated or deleted
  * ones.  For a new version, also records the current values of any settings on which the table's
- * indexes depend.
+ * indexes depend; see record_settings() for "is_writer".
  */
 static void
-record_version(Relation table, RaftTableWrites *writes, ItemPointer tid, bool is_new)
+record_version(Relation table, RaftTableWrites *writes, ItemPointer tid, bool is_new,
+			   bool is_writer)
 {
 	if (is_new && !writes->has_new)
 		check_first_new(table, writes);
 	if (is_new && writes->needs_settings)
 	{
-		record_settings(table, tid);
+		record_settings(table, tid, is_writer);
 		if (writes->first_settings == NULL)
+		{
 			writes->first_settings = recent_settings;
+			writes->may_be_first = ItemPointerGetBlockNumber(tid) == 0;
+		}
 		writes->settings_vary |= strcmp(writes->first_settings, recent_settings) != 0;
 	}
 	raft_tids_add(is_new ? &writes->new : &writes->old, tid);
@@ -493,7 +501,7 @@ raft_capture_add(Relation table, ItemPointer tid, bool is_new)
 
 	if (writes->stages != NULL && TransactionIdIsValid(writes->last_stage->xid))
 		begin_stage(writes, InvalidTransactionId);
-	record_version(table, writes, tid, is_new);
+	record_version(table, writes, tid, is_new, false);
 	writes->n_found++;
 }
 
@@ -529,6 +537,7 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 		writes = begin_unstreamable_write(table);
 		set_first_xid(&writes->truncated);
 		writes->is_out_of_order |= writes->stages != NULL;	/* their TIDs may be reused */
+		ItemPointerSetInvalid(&writes->last_new);
 	}
 	else
 	{
@@ -539,9 +548,11 @@ capture_write(Relation table, ItemPointer old, ItemPointer new)
 			add_to_stage(table, writes, old, new);
 	}
 	if (old != NULL)
-		record_version(table, writes, old, false);
+		record_version(table, writes, old, false, true);
 	if (new != NULL)
-		record_version(table, writes, new, true);
+		record_version(table, writes, new, true, true);
+	if (new != NULL && writes->calls_functions)
+		raft_events_check_net_order(writes, old, new);
 
 	/* With wal_level = logical, also record the order of the changes. */
 	if (raft_keeps_events())
@@ -648,8 +659,9 @@ raft_writeset_replace(Oid oid, bool is_frozen)
 	set_first_xid(&writes->replaced);
 	writes->is_frozen = is_frozen;
 	writes->calls_functions |= raft_layout_of(table)->needs.calls_functions;
+	writes->names_relations |= raft_layout_of(table)->needs.relations != NIL;
 	if (raft_layout_of(table)->needs_settings)
-		record_settings(table, NULL);
+		record_settings(table, NULL, false);
 	table_close(table, NoLock);
 }
 

@@ -36,9 +36,9 @@ typedef struct RaftFile
  */
 typedef struct RaftStage
 {
+	uint64		order;			/* from the same series as RaftTableWrites.order */
 	struct RaftTableWrites *writes;
 	struct RaftStage *next;		/* the file's next stage, or NULL */
-	uint64		order;			/* from the same series as RaftTableWrites.order */
 	TransactionId xid;			/* the writing (sub)transaction; invalid for TIDs that no trigger
 								 * has captured */
 	CommandId	command;		/* the command id at the first write */
@@ -57,6 +57,12 @@ typedef struct RaftStage
  */
 typedef struct RaftTableWrites
 {
+	/*
+	 * A serial number, assigned whenever first_xid is set, and again for the first row after a
+	 * TRUNCATE.  The net effects on the files are normally sent in this order.
+	 */
+	uint64		order;
+
 	RaftFile	file;			/* the table and the file to which the TIDs refer */
 
 	/*
@@ -91,12 +97,6 @@ typedef struct RaftTableWrites
 	RaftTids	new;			/* TIDs of the row versions that were created */
 
 	/*
-	 * A serial number, assigned whenever first_xid is set, and again for the first row after a
-	 * TRUNCATE.  The net effects on the files are normally sent in this order.
-	 */
-	uint64		order;
-
-	/*
 	 * The first and the last stage.  NULL if no index called a user's function at the first write,
 	 * and with wal_level = logical.
 	 */
@@ -116,12 +116,22 @@ typedef struct RaftTableWrites
 
 	const char *first_settings; /* the settings of the first new row version, or NULL */
 	bool		settings_vary;	/* a later row version was written with other settings */
+	bool		may_be_first;	/* with needs_settings: the first went to the file's first page */
+
+	/*
+	 * With calls_functions: the command of the first new row version, and the highest TID of any.
+	 * True if a net effect could have one of them before a version that it has seen.
+	 */
+	CommandId	first_command;
+	ItemPointerData last_new;
+	bool		is_reordered;
 
 	/*
 	 * True if an index calls a user's function, which might read other tables, while other nodes
 	 * store the rows.  Set for the first new row version, and by raft_writeset_replace().
 	 */
 	bool		calls_functions;
+	bool		names_relations;	/* true if the source of such a function names any */
 
 	/*
 	 * True once the TID of a new row version has been recorded for this file.  The field

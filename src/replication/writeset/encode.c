@@ -249,8 +249,8 @@ raft_writeset_encode(RaftStream *stream)
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
-	files = raft_tables_in_order(&stages);
 	events = raft_keeps_events() ? raft_events_collect(&n, true) : NULL;
+	files = raft_tables_in_order(&stages);
 	n_first = raft_count_first_events(files, events, n);
 	if (n_first > 0)
 		raft_divergence_mark();

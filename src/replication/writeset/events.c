@@ -271,7 +271,7 @@ record_truncate(Relation table, RaftTableWrites *writes)
 	writes->first_event = state.n;
 	writes->identity_used_by = InvalidTransactionId;
 	writes->since = GetCurrentCommandId(false);
-	writes->is_out_of_order |= raft_uncaptured_exist(table);
+	writes->is_out_of_order |= raft_uncaptured_exist(RelationGetRelid(table));
 }
 
 /*
@@ -310,8 +310,23 @@ void
 raft_events_check_order(Relation table, RaftTableWrites *writes)
 {
 	writes->is_out_of_order |= running_command() < writes->ahead_command;
-	if (raft_uncaptured_exist(table))
+	if (raft_uncaptured_exist(RelationGetRelid(table)))
 		writes->ahead_command = running_command();
+}
+
+void
+raft_events_check_net_order(RaftTableWrites *writes, ItemPointer old, ItemPointer new)
+{
+	bool		is_first = !ItemPointerIsValid(&writes->last_new);
+
+	if (is_first)
+		writes->first_command = running_command();
+	if (is_first || ItemPointerCompare(new, &writes->last_new) > 0)
+		writes->last_new = *new;
+
+	/* A net effect ends with its insertions, in the order of their TIDs. */
+	writes->is_reordered |= running_command() > writes->first_command &&
+		(old != NULL || !ItemPointerEquals(new, &writes->last_new));
 }
 
 /* Appends an event for a write that the capture trigger has seen. */

@@ -136,6 +136,9 @@ extern bool raft_has_logical_slot(void);
 /* Call this for each captured write.  Sets writes->is_out_of_order if a later one came first. */
 extern void raft_events_check_order(Relation table, RaftTableWrites *writes);
 
+/* Sets writes->is_reordered if a net effect could have this new version before an earlier one. */
+extern void raft_events_check_net_order(RaftTableWrites *writes, ItemPointer old, ItemPointer new);
+
 /*
  * Returns true if other nodes can store the intermediate row versions of a table, safely and at a
  * reasonable cost.  Uses the fields since, unsent_since and n_searches.

@@ -33,8 +33,8 @@ static HTAB *layouts = NULL;
 /* The entry that raft_layout_of() returned last, or NULL.  Out of date if "layouts" is NULL. */
 static RaftLayout *recent = NULL;
 
-/* True if an index of a cached table may read a relation, whose query or policies can change. */
-static bool reads_relations = false;
+/* The relations that indexes of cached tables may read, whose query or policies can change. */
+static List *read_relations = NIL;
 
 /* --- lookup --- */
 
@@ -75,7 +75,7 @@ look_up(RaftLayout *layout, Relation table)
 	layout->unique = raft_identity_unique_columns(table, layout->key, &layout->has_successors);
 	foreach_oid(index, RelationGetIndexList(table))
 		layout->needs_settings |= raft_index_needs_add(&layout->needs, index);
-	reads_relations |= layout->needs.reads_relations;
+	read_relations = list_concat_unique_oid(read_relations, layout->needs.relations);
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->header);
 	pq_sendint32(&layout->header, RelationGetRelid(table));
@@ -102,13 +102,13 @@ static void
 table_changed(Datum arg, Oid table)
 {
 	if (layouts != NULL &&
-		(!OidIsValid(table) || reads_relations ||
+		(!OidIsValid(table) || list_member_oid(read_relations, table) ||
 		 hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
 		layouts = NULL;
 }
 
 /*
- * Syscache invalidation callback for functions, types and columns.  Invalidates the whole cache,
+ * Syscache invalidation callback for functions, types, casts and columns.  Invalidates the whole cache,
  * because PostgreSQL sends no relcache invalidation for the tables that use the changed object.
  */
 static void
@@ -130,10 +130,11 @@ reset_cache(void)
 		raft_register_relcache_callback(table_changed);
 		CacheRegisterSyscacheCallback(PROCOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(CASTSOURCETARGET, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);
 	}
 	recent = NULL;
-	reads_relations = false;
+	read_relations = NIL;
 	MemoryContextReset(layouts_context);
 	layouts = raft_hash_create("raft_pg layouts", 16, sizeof(Oid), sizeof(RaftLayout),
 							   layouts_context);

@@ -103,7 +103,8 @@ typedef enum RaftSegmentType
 	((type) == RAFT_SEGMENT_SEQUENCE || (type) == RAFT_SEGMENT_REQUEST || \
 	 (type) == RAFT_SEGMENT_NEXT_XID || (type) == RAFT_SEGMENT_LOGICAL || \
 	 (type) == RAFT_SEGMENT_ORIGIN || (type) == RAFT_SEGMENT_PADDING || \
-	 (type) == RAFT_SEGMENT_OLD_TABLES || (type) == RAFT_SEGMENT_XID)
+	 (type) == RAFT_SEGMENT_OLD_TABLES || (type) == RAFT_SEGMENT_XID || \
+	 (type) == RAFT_SEGMENT_INDEX_SETTINGS)
 
 /* Returns true if an entry that begins with such a segment is a step of two-phase commit. */
 #define raft_segment_is_two_phase(type) \

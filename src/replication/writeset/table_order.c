@@ -14,7 +14,12 @@
  * Both fail for a table that the transaction has redefined.  Other nodes store all catalog rows
  * before the write set, so the table has its final name, and perhaps an empty file, from the start.
  * Rows that were written into its old file are never sent, and those of a rewrite are found only at
- * the commit.  So such a table goes first, unless storing its own rows calls a function.
+ * the commit.  So such a table goes first, unless storing its own rows calls a function.  So does a
+ * table that C code has written, since we cannot tell when it did.
+ *
+ * Some tables with such a function can only be sent in one piece, normally at their last write.  If
+ * the sources of functions show that one is looked up itself, it goes first instead.  If it also
+ * needs other rows of the transaction, no order may be right, and we refuse to commit.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,7 +27,11 @@
 
 #include "access/table.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_inherits.h"
+#include "replication/writeset/layout.h"
 #include "replication/writeset/uncaptured_writes.h"
+#include "util/catalog_rows.h"
+#include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
 bool
@@ -40,24 +49,47 @@ raft_table_is_redefined(const RaftTableWrites *writes)
 	return is_redefined;
 }
 
-/* Comparator for list_sort(): orders RaftTableWrites by the time of the file's first write. */
+/* Comparator for list_sort(): orders RaftTableWrites or RaftStages, which begin with "order". */
 static int
 compare_order(const ListCell *a, const ListCell *b)
 {
-	uint64		left = ((const RaftTableWrites *) lfirst(a))->order;
-	uint64		right = ((const RaftTableWrites *) lfirst(b))->order;
+	uint64		left = *(const uint64 *) lfirst(a);
+	uint64		right = *(const uint64 *) lfirst(b);
+
+	StaticAssertDecl(offsetof(RaftTableWrites, order) == 0 && offsetof(RaftStage, order) == 0,
+					 "order must be the first field");
 
 	return left < right ? -1 : left > right;
 }
 
-/* Comparator for list_sort(): orders RaftStages by the time of their first write. */
-static int
-compare_stages(const ListCell *a, const ListCell *b)
+/* Returns true if these relations (OIDs) include the table, or one from which it inherits. */
+static bool
+includes_table(const List *relations, Oid table)
 {
-	uint64		left = ((const RaftStage *) lfirst(a))->order;
-	uint64		right = ((const RaftStage *) lfirst(b))->order;
+	if (list_member_oid(relations, table))
+		return true;
+	foreach_tuple(row, raft_catalog_rows(InheritsRelationId, InheritsRelidSeqnoIndexId,
+										 Anum_pg_inherits_inhrelid, table, NULL))
+	{
+		if (includes_table(relations, RAFT_FORM(pg_inherits, row)->inhparent))
+			return true;
+	}
+	return false;
+}
 
-	return left < right ? -1 : left > right;
+bool
+raft_table_looks_up(const RaftTableWrites *reader, const RaftTableWrites *other)
+{
+	Relation	table = !reader->calls_functions || !reader->names_relations ? NULL :
+		try_table_open(reader->file.table, AccessShareLock);
+	List	   *relations;
+
+	if (table == NULL)
+		return false;
+	relations = table->rd_rel->relfilenode != reader->file.file ? NIL :
+		list_copy(raft_layout_of(table)->needs.relations);
+	table_close(table, AccessShareLock);
+	return includes_table(relations, other->file.table);
 }
 
 List *
@@ -107,6 +139,59 @@ add_stages(List **stages, RaftTableWrites *writes)
 	writes->order = Max(writes->order, writes->last_stage->order);
 }
 
+/* Returns true if a file has rows to send, but neither as stages nor as events. */
+static bool
+is_one_piece(const RaftTableWrites *writes)
+{
+	Relation	table;
+	bool		result;
+
+	if (writes->is_sent || !raft_is_current_xid(writes->first_xid) ||
+		(table = try_table_open(writes->file.table, AccessShareLock)) == NULL)
+		return false;
+	result = table->rd_rel->relfilenode == writes->file.file &&
+		(raft_keeps_events() ?
+		 writes->as_net_effect || raft_is_current_xid(writes->replaced) ||
+		 raft_events_would_lose_keys(table, writes) || !raft_events_are_repeatable(table, writes) :
+		 writes->stages == NULL || writes->n_found > 0 || !raft_stage_is_streamed(writes->last_stage));
+	table_close(table, AccessShareLock);
+	return result;
+}
+
+/*
+ * Lets a file with calls_functions go first if it is sent in one piece, and the indexes of other
+ * files look up its rows.  Raises ERROR 0A000 if some function would miss rows at any place.
+ */
+static void
+place_piece(const List *files, RaftTableWrites *writes)
+{
+	bool		is_needed = false;
+	bool		needs_others = false;
+
+	/* If a function has written the table while a row was stored, that is why it names the table. */
+	bool		is_nested = writes->is_out_of_order && !raft_is_current_xid(writes->truncated);
+
+	if (!is_one_piece(writes))
+		return;
+	foreach_ptr(const RaftTableWrites, other, files)
+	{
+		if (other == writes || !raft_is_current_xid(other->first_xid))
+			continue;
+		is_needed |= raft_table_looks_up(other, writes);
+		needs_others |= raft_table_looks_up(writes, other);
+	}
+	if ((is_needed && needs_others) ||
+		((writes->is_reordered || raft_is_current_xid(writes->replaced)) && !is_nested &&
+		 raft_table_looks_up(writes, writes)))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot replicate the order of this transaction's writes to table \"%s\"",
+						get_rel_name(writes->file.table)),
+				 errdetail("An index calls a function that looks up its rows, and could miss some on other nodes."),
+				 errhint("Split the transaction.  In particular, alter the table in one that writes no rows.")));
+	writes->goes_first = is_needed;
+}
+
 List *
 raft_tables_in_order(List **stages)
 {
@@ -124,13 +209,20 @@ raft_tables_in_order(List **stages)
 		if (writes->stages != NULL && writes->calls_functions)
 			add_stages(stages, writes);
 	}
-	if (calls_functions && raft_relation_is_written(RelationRelationId))
+	foreach_ptr(RaftTableWrites, writes, calls_functions ? files : NIL)
 	{
-		foreach_ptr(RaftTableWrites, writes, files)
-			writes->goes_first = !writes->calls_functions && raft_table_is_redefined(writes);
+		if (writes->calls_functions)
+			place_piece(files, writes);
+		else
+			writes->goes_first = (writes->n_found > 0 && is_one_piece(writes)) ||
+				(raft_relation_is_written(RelationRelationId) && raft_table_is_redefined(writes));
 	}
+
+	/* encode.c holds back the events of tables with calls_functions. */
+	foreach_ptr(RaftTableWrites, writes, files)
+		writes->calls_functions &= !writes->goes_first;
 	list_sort(files, compare_order);
-	list_sort(*stages, compare_stages);
+	list_sort(*stages, compare_order);
 	return files;
 }
 

@@ -32,10 +32,14 @@ raft_stage_is_streamed(const RaftStage *stage)
  */
 extern List *raft_unsent_stages(Relation table, RaftTableWrites *writes);
 
+/* Returns true if the sources of functions show that reader's indexes may read other's table. */
+extern bool raft_table_looks_up(const RaftTableWrites *reader, const RaftTableWrites *other);
+
 /*
  * Returns the RaftTableWrites of all written files, in the order in which they are to be sent.
  * Sets goes_first in those that must precede the tables whose indexes call a user's function.
  * Sets is_sent in those that are sent in stages, and *stages to all of these stages, in order.
+ * Call it after raft_events_collect().  Raises ERROR 0A000 if no order is right.
  */
 extern List *raft_tables_in_order(List **stages);
 

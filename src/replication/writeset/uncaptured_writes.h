@@ -31,7 +31,7 @@ extern void raft_count_truncate(Oid table);
  * differs from our count of the captured rows.  That usually means that the capture triggers have
  * not seen some rows, or not yet.
  */
-extern bool raft_uncaptured_exist(Relation table);
+extern bool raft_uncaptured_exist(Oid table);
 
 /*
  * Returns true if the transaction has inserted, updated or deleted any row of this relation,

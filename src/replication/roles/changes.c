@@ -126,7 +126,8 @@ find_databases(const RaftSharedRows *rows, RaftRoleChanges *changes)
 		if (was != NULL && is != NULL &&
 			(is->datdba != was->datdba || is->datconnlimit != was->datconnlimit ||
 			 is->datistemplate != was->datistemplate || is->datallowconn != was->datallowconn ||
-			 !aclequal(raft_database_acl(row->old), raft_database_acl(row->new))))
+			 !aclequal(raft_owned_acl(DatabaseRelationId, row->old),
+					   raft_owned_acl(DatabaseRelationId, row->new))))
 			note_object(changes, DatabaseRelationId, is->oid);
 	}
 }

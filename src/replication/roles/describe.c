@@ -14,6 +14,7 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/objectaddress.h"
 #include "catalog/pg_auth_members.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
@@ -48,21 +49,13 @@
 /* --- catalogs --- */
 
 Acl *
-raft_database_acl(HeapTuple row)
+raft_owned_acl(Oid catalog, HeapTuple row)
 {
-	Datum		value = raft_catalog_value(DatabaseRelationId, row, Anum_pg_database_datacl);
+	Datum		acl = raft_catalog_value(catalog, row, get_object_attnum_acl(catalog));
+	Datum		owner = raft_catalog_value(catalog, row, get_object_attnum_owner(catalog));
 
-	return value == (Datum) 0 ? acldefault(OBJECT_DATABASE, RAFT_FORM(pg_database, row)->datdba) :
-		DatumGetAclPCopy(value);
-}
-
-Acl *
-raft_tablespace_acl(HeapTuple row)
-{
-	Datum		value = raft_catalog_value(TableSpaceRelationId, row, Anum_pg_tablespace_spcacl);
-
-	return value != (Datum) 0 ? DatumGetAclPCopy(value) :
-		acldefault(OBJECT_TABLESPACE, RAFT_FORM(pg_tablespace, row)->spcowner);
+	return acl != (Datum) 0 ? DatumGetAclPCopy(acl) :
+		acldefault(get_object_type(catalog, InvalidOid), DatumGetObjectId(owner));
 }
 
 Acl *
@@ -494,7 +487,7 @@ raft_describe_database(Oid database, Snapshot snapshot)
 	RaftRecord *record = raft_describe_database_briefly(database, snapshot);
 	HeapTuple	row = raft_catalog_object(DatabaseRelationId, database, snapshot);
 
-	add_acl(record, raft_database_acl(row), snapshot);
+	add_acl(record, raft_owned_acl(DatabaseRelationId, row), snapshot);
 	add_database_settings(record, database, snapshot);
 	return record;
 }
@@ -520,7 +513,7 @@ raft_describe_tablespace(HeapTuple row, Snapshot snapshot)
 
 	raft_record_set(record, RAFT_OPTION_NO_ACL,
 					heap_attisnull(row, Anum_pg_tablespace_spcacl, NULL));
-	add_acl(record, raft_tablespace_acl(row), snapshot);
+	add_acl(record, raft_owned_acl(TableSpaceRelationId, row), snapshot);
 	return record;
 }
 

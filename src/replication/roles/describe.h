@@ -97,8 +97,7 @@ extern Oid	raft_grantor_of(const RaftRecord *part);
  * These return a copy of the ACL in a row of pg_database, pg_tablespace or pg_parameter_acl, or the
  * default ACL if that is null.  For a parameter, the row may be NULL.
  */
-extern Acl *raft_database_acl(HeapTuple row);
-extern Acl *raft_tablespace_acl(HeapTuple row);
+extern Acl *raft_owned_acl(Oid catalog, HeapTuple row);
 extern Acl *raft_parameter_acl(HeapTuple row);
 
 /* Returns the row of pg_db_role_setting for a database and a role, or NULL if there is none. */

@@ -271,9 +271,10 @@ add_database(HTAB *differences, const RaftSharedRow *row)
 		RAFT_FORM(pg_database, row->old)->datdba != RAFT_FORM(pg_database, row->new)->datdba;
 	if (difference->is_full)
 		return;
-	foreach_ptr(const AclItem, item, compare_items(items_of(raft_database_acl(row->old)),
-												   items_of(raft_database_acl(row->new)),
-												   match_privileges, &n_removed))
+	foreach_ptr(const AclItem, item,
+				compare_items(items_of(raft_owned_acl(DatabaseRelationId, row->old)),
+							  items_of(raft_owned_acl(DatabaseRelationId, row->new)),
+							  match_privileges, &n_removed))
 		add_part(difference, raft_describe_privilege(key_of(item->ai_grantee), key_of(item->ai_grantor), item),
 				 n_removed-- > 0);
 }

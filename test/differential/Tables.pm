@@ -374,9 +374,7 @@ sub property
 		});
 }
 
-# The production of an ALTER TABLE with this part, and sometimes with a second one.  TRIGGER ALL stays
-# alone: a plain server refuses it to an ordinary role if the second part adds an internal trigger, and a
-# group does not: see test/excuses.
+# The production of an ALTER TABLE with this part, and sometimes with a second one.
 sub alter
 {
 	my ($part) = @_;
@@ -387,7 +385,7 @@ sub alter
 
 		need(!$table->{partition} || chance(25));
 		push @parts, pick(\&add_column, \&change_type, \&add_constraint)->($table)
-		  if allowed('several alterations') && chance(15) && $parts[0] !~ /TRIGGER ALL/;
+		  if allowed('several alterations') && chance(15);
 		return "ALTER TABLE $table->{name} " . join ', ', @parts;
 	};
 }

@@ -139,6 +139,10 @@ is($admin->value(q{SELECT pg_logical_emit_message(false, 'beat', '') > '} . "$en
 my $exists = 'SELECT count(*) FROM pg_ls_waldir() WHERE name =';
 is($admin->value("$exists pg_walfile_name(pg_current_wal_lsn())"),
 	1, 'pg_walfile_name() of the current position names a file of the server');
+is($admin->value("$exists (pg_walfile_name_offset('@{[$admin->value($current)]}')).file_name"),
+	1, 'pg_walfile_name_offset() takes the position of an earlier statement');
+like(outcome($admin, "SELECT pg_walfile_name('$end')"),
+	qr/^22023/, 'pg_walfile_name() refuses an earlier position');
 
 # --- a server's slots beside failover slots ---
 

@@ -189,6 +189,14 @@ set_support(int purposes)
 			continue;
 		row = raft_catalog_cached(PROCOID, function, "function");
 		RAFT_FORM(pg_proc, row)->prosupport = support;
+
+		/*
+		 * simplify_function() evaluates an immutable function of constants without asking us.  This
+		 * column is replicated, but follows from the SQL version, on which all nodes agree.
+		 */
+		if (replacements[i].purpose == FOR_WAL_FILES)
+			RAFT_FORM(pg_proc, row)->provolatile =
+				OidIsValid(support) ? PROVOLATILE_STABLE : PROVOLATILE_IMMUTABLE;
 		raft_catalog_update(ProcedureRelationId, row);
 
 		/*

@@ -28,6 +28,7 @@
 #include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 /* Returns a row if the database or one of its replicated relations is in the named tablespace. */

@@ -338,7 +338,7 @@ raft_sql_server_lsn(PG_FUNCTION_ARGS)
 {
 	XLogRecPtr	lsn = PG_GETARG_LSN(0);
 
-	if (lsn < raft_position_of(0) || !runs_nodes())
+	if (raft_is_server_lsn(lsn) || !runs_nodes())
 		PG_RETURN_LSN(lsn);
 	if (lsn == shown_position)
 		PG_RETURN_LSN(hidden_lsn);

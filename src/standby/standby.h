@@ -27,6 +27,16 @@ raft_position_of(RaftIndex index)
 	return (UINT64CONST(1) << 50) + (index + 1) * RAFT_ENTRY_BYTES;
 }
 
+/*
+ * Returns true if this is an LSN of a server.  All others are positions, or are computed from one, like
+ * the LSNs of ordinary slots in pg_replication_slots, which can be below the first position.
+ */
+static inline bool
+raft_is_server_lsn(XLogRecPtr lsn)
+{
+	return lsn < raft_position_of(0) / 2;
+}
+
 /* In logical decoding, an entry's commit record seems to begin this many bytes before its end. */
 #define RAFT_COMMIT_BYTES	8
 

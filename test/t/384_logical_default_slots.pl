@@ -32,9 +32,17 @@ my $is_position = "$current > '40000/0'";
 sub consumer { return RaftConsumer->new($cluster, @_); }
 sub cdc      { return $cluster->client($_[0], user => 'cdc'); }
 sub outcome  { return RaftDatabases::describe($_[0]->query($_[1])); }
-sub ids      { return join ' ', map { /item: INSERT: id\[integer\]:(\d+)/g } @_; }
-sub create   { return "SELECT lsn > '40000/0' FROM pg_create_logical_replication_slot($_[0])"; }
-sub drop     { return cdc(shift)->run(map { "SELECT pg_drop_replication_slot('$_')" } @_); }
+
+sub ids
+{
+	return join ' ', map { /item: INSERT: id\[integer\]:(\d+)/g } @_;
+}
+sub create { return "SELECT lsn > '40000/0' FROM pg_create_logical_replication_slot($_[0])"; }
+
+sub drop
+{
+	return cdc(shift)->run(map { "SELECT pg_drop_replication_slot('$_')" } @_);
+}
 
 sub source
 {
@@ -56,15 +64,15 @@ sub peek
 
 # --- the slots of one server ---
 
-is( cdc($leader)->value(create(q{'brief', 'pgoutput', true})) . cdc($leader)->value($is_position),
-	'ff',
-	'a temporary slot alone does not give a database positions');
+is(cdc($leader)->value(create(q{'brief', 'pgoutput', true})) . cdc($leader)->value($is_position),
+	'ff', 'a temporary slot alone does not give a database positions');
 is(cdc($first)->value(create(q{'own', 'test_decoding'})),
 	'f', 'a slot that is made on a follower has its LSNs');
 $cluster->execute('plain',
 	"CREATE SUBSCRIPTION olds CONNECTION '@{[source('feed', $first)]}' PUBLICATION olds");
-$cluster->becomes('plain', q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
-	't', 'a subscriber copies a table from a follower');
+$cluster->becomes(
+	'plain', q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
+	't',     'a subscriber copies a table from a follower');
 my $identity = consumer($first)->value('IDENTIFY_SYSTEM');
 
 $cluster->lead($first);
@@ -78,23 +86,27 @@ is(consumer($leader)->value('IDENTIFY_SYSTEM'),
 is(cdc($leader)->value(create(q{'polled', 'test_decoding'})),
 	't', 'a slot that is made on the leader has positions');
 consumer($leader)->run('CREATE_REPLICATION_SLOT stream LOGICAL test_decoding');
-$cluster->execute('plain',
+$cluster->execute(
+	'plain',
 	"CREATE SUBSCRIPTION items CONNECTION '@{[source('cdc', @all)]} target_session_attrs=read-write'
 	PUBLICATION items");
-$cluster->becomes('plain', q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
-	't', "a subscriber copies a table beside one that has a server's slot");
+$cluster->becomes(
+	'plain', q{SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel},
+	't',     "a subscriber copies a table beside one that has a server's slot");
 $cluster->insert(1);
 is( cdc($leader)
 	  ->value(q{SELECT lsn > '40000/0' FROM pg_copy_logical_replication_slot('polled', 'copied')}),
-	't',
-	'the copy of a failover slot has positions');
-$cluster->slots_become([ $first, $second ],
-	'copied items polled stream', 'slots from SQL, from the protocol and copies are on all nodes');
+	't', 'the copy of a failover slot has positions');
+$cluster->slots_become(
+	[ $first, $second ],
+	'copied items polled stream',
+	'slots from SQL, from the protocol and copies are on all nodes');
 is(cdc($leader)->value(create(q{'passing', 'pgoutput', true})),
 	't', 'beside failover slots, a temporary slot has positions too');
-is($cluster->client($leader, application_name => 'citus_internal gpid=1')
+is( $cluster->client($leader, application_name => 'citus_internal gpid=1')
 	  ->run(create(q{'move', 'pgoutput'}) . " WHERE NOT ($is_position)"),
-	'f', "Citus moves a shard with the server's LSNs");
+	'f',
+	"Citus moves a shard with the server's LSNs");
 drop($leader, 'move');
 
 # --- positions ---
@@ -129,8 +141,8 @@ $cluster->becomes(
 
 $cluster->insert(102);
 my ($received) = run_command(
-	[   'pg_recvlogical', '-d', source('cdc', $leader), '--slot=stream',
-		'--start', '--no-loop', "--endpos=$end", '--file=-' ]);
+	[   'pg_recvlogical', '-d',        source('cdc', $leader), '--slot=stream',
+		'--start',        '--no-loop', "--endpos=$end",        '--file=-' ]);
 is(ids($received), "@{[1 .. 101]}", "pg_recvlogical stops exactly at a superuser's position");
 
 is($admin->value(q{SELECT pg_logical_emit_message(false, 'beat', '') > '} . "$end'"),
@@ -144,6 +156,18 @@ is($admin->value("$exists (pg_walfile_name_offset('@{[$admin->value($current)]}'
 like(outcome($admin, "SELECT pg_walfile_name('$end')"),
 	qr/^22023/, 'pg_walfile_name() refuses an earlier position');
 
+$admin->run(
+	q{SELECT pg_create_physical_replication_slot('standby', true)},
+	("SELECT pg_create_restore_point('p'), pg_switch_wal()") x 3);
+like(
+	outcome(
+		$admin,
+		q{SELECT pg_walfile_name(restart_lsn) FROM pg_replication_slots WHERE slot_name = 'standby'}
+	),
+	qr/^22023/,
+	'pg_walfile_name() names no wrong file for a slot that is far behind');
+drop($leader, 'standby');
+
 # --- a server's slots beside failover slots ---
 
 is(peek($leader, 'own', "'$end'"), "@{[1 .. 101]}", "a server's slot is read up to a position");
@@ -152,9 +176,14 @@ is(peek($leader, 'own', 'NULL'), 102, "a server's slot advances no further than 
 
 my $own = q{FROM pg_replication_slots WHERE slot_name = 'own'};
 is( cdc($leader)->value("SELECT confirmed_flush_lsn < '40000/0' $own")
-	  . $admin->value("$current - confirmed_flush_lsn BETWEEN 1 AND 1e8 $own"),
+	  . $admin->value("$current - restart_lsn BETWEEN 1 AND 1e8 $own"),
 	'tt',
 	"a consumer sees the LSN of a server's slot, and an administrator its lag");
+
+my $mark = $admin->value($current);
+$admin->run(('SELECT pg_current_xact_id()') x 20);
+is($admin->value("SELECT confirmed_flush_lsn >= '$mark' $own"),
+	'f', "a server's slot that nobody reads does not pass the mark of a cutover");
 like(consumer($leader)->start('own', $end),
 	qr/^22023/, "a server's slot refuses to stream from a position");
 like(consumer($leader)->start('own', 'FF/0'),
@@ -162,8 +191,9 @@ like(consumer($leader)->start('own', 'FF/0'),
 
 $cluster->define('INSERT INTO late VALUES (1); ALTER PUBLICATION olds ADD TABLE late');
 $cluster->execute('plain', 'ALTER SUBSCRIPTION olds REFRESH PUBLICATION');
-$cluster->becomes('plain', q{SELECT count(*) FROM pg_subscription_rel WHERE srsubstate IN ('s', 'r')},
-	3, "a subscription with a server's slot copies a new table");
+$cluster->becomes(
+	'plain', q{SELECT count(*) FROM pg_subscription_rel WHERE srsubstate IN ('s', 'r')},
+	3,       "a subscription with a server's slot copies a new table");
 $cluster->define('INSERT INTO late VALUES (2)');
 $cluster->becomes('plain', 'SELECT count(*) FROM late',
 	2, "a subscription with a server's slot gets the later changes of a new table");
@@ -172,17 +202,26 @@ my $table_copy = 'CREATE_REPLICATION_SLOT pg_1_sync_2_3 LOGICAL pgoutput';
 my $both       = consumer($leader, user => 'feed');
 
 $both->start('stream');
-like(outcome(consumer($leader, user => 'feed'), $table_copy),
-	qr/^55000: could not determine/, 'a copy is refused if its subscription may have either kind of slot');
+like(
+	outcome(consumer($leader, user => 'feed'), $table_copy),
+	qr/^55000: could not determine/,
+	'a copy is refused if its subscription may have either kind of slot');
 $both->close;
+$cluster->client($leader, application_name => 'pgBackRest [backup]')
+  ->run(create(q{'paused', 'pgoutput'}));
+like(
+	outcome(consumer($leader), $table_copy),
+	qr/^55000: could not determine/,
+	"a copy is refused if its subscription may have a server's slot that is inactive");
+drop($leader, 'paused');
 like(outcome(consumer($first), $table_copy),
 	qr/^55000/, "a follower refuses a copy for a subscription that streams from the leader");
 $cluster->execute('plain', 'DROP SUBSCRIPTION olds');
 
 # --- a leader that cannot connect to itself ---
 
-my $hba   = $cluster->node($leader)->data_dir . '/pg_hba.conf';
-my $rules = slurp_file($hba);
+my $hba    = $cluster->node($leader)->data_dir . '/pg_hba.conf';
+my $rules  = slurp_file($hba);
 my $create = 'CREATE_REPLICATION_SLOT alone LOGICAL pgoutput';
 
 sub set_rules
@@ -199,7 +238,8 @@ $cluster->eventually(
 		drop($leader, 'alone');
 		return 0;
 	});
-is(consumer($leader)->start('own'), 'ok', 'a leader that cannot connect to itself streams its own slot');
+is(consumer($leader)->start('own'),
+	'ok', 'a leader that cannot connect to itself streams its own slot');
 set_rules('');
 $cluster->wait_for($leader, "SELECT NOT active $own");
 drop($leader, 'own');
@@ -215,17 +255,22 @@ $cluster->start_again($former);
 $cluster->settle;
 $leader = $cluster->leader;
 $cluster->insert(103);
-$cluster->becomes('plain', 'SELECT count(*) FROM item', 103, 'a subscription continues at the next leader');
+$cluster->becomes('plain', 'SELECT count(*) FROM item',
+	103, 'a subscription continues at the next leader');
 is(peek($leader, $_, 'NULL'), "@{[1 .. 103]}", "the next leader has all changes of the slot $_")
   foreach qw(polled copied);
 
 my $single = consumer($former);
-like($single->start('stream', $end) . $single->{error}{H},
-	qr/^42501.*on the leader/, 'a consumer with one host is told to read its slot on the leader');
+like(
+	$single->start('stream', $end) . $single->{error}{H},
+	qr/^42501.*on the leader/,
+	'a consumer with one host is told to read its slot on the leader');
 like(outcome(cdc($former), q{SELECT pg_logical_slot_get_changes('polled', NULL, NULL)}),
 	qr/^25006/, 'a follower refuses to read a failover slot in SQL');
-like(outcome($single, 'DROP_REPLICATION_SLOT stream WAIT'),
-	qr/^55000.*still has/, "a consumer's drop of a failover slot fails on a follower");
+like(
+	outcome($single, 'DROP_REPLICATION_SLOT stream WAIT'),
+	qr/^55000.*still has/,
+	"a consumer's drop of a failover slot fails on a follower");
 like(outcome($single, 'CREATE_REPLICATION_SLOT stream LOGICAL test_decoding'),
 	qr/^42710/, 'a consumer cannot replace its failover slot by one of a follower');
 
@@ -250,7 +295,8 @@ drop($leader, 'stream');
 consumer($leader)->run('CREATE_REPLICATION_SLOT stream LOGICAL test_decoding');
 like(consumer($leader)->start('stream', $end),
 	qr/^22023/, 'a server that has left refuses to stream from a stored position');
-is($cluster->value($leader, q{SELECT provolatile FROM pg_proc WHERE proname = 'pg_walfile_name'}),
-	'i', "a server that has left has PostgreSQL's pg_walfile_name() again");
+is( $cluster->value($leader, q{SELECT provolatile FROM pg_proc WHERE proname = 'pg_walfile_name'}),
+	'i',
+	"a server that has left has PostgreSQL's pg_walfile_name() again");
 
 done_testing();

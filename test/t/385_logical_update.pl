@@ -55,24 +55,29 @@ $cluster->lead($leader);
 
 $cluster->create_slot('in_sql');
 RaftConsumer->new($cluster, $leader)->run('CREATE_REPLICATION_SLOT early LOGICAL test_decoding');
-is($cluster->value($leader, 'SELECT array_agg(name) FROM raft.failover_slots') . sees_positions($leader),
-	'{shared}f', 'until the update, only replication roles have failover slots and positions');
+is( $cluster->value($leader, 'SELECT array_agg(name) FROM raft.failover_slots')
+	  . sees_positions($leader),
+	'{shared}f',
+	'until the update, only replication roles have failover slots and positions');
 
-$cluster->client($leader, dbname => $_)->run('ALTER EXTENSION raft_pg UPDATE') foreach qw(postgres app);
+$cluster->client($leader, dbname => $_)->run('ALTER EXTENSION raft_pg UPDATE')
+  foreach qw(postgres app);
 $cluster->create_slot('updated');
 $cluster->insert(2);
 is(sees_positions($leader), 't', 'after the update, a superuser sees positions');
-$cluster->becomes(
-	\@all, 'SELECT count(*) FROM pg_ls_waldir() WHERE name = pg_walfile_name(pg_current_wal_lsn())',
-	1,     "after the update, pg_walfile_name() finds each server's current file");
-is(streamed($leader, 'released', 2), 'ok 1 2', 'a slot of the last release streams from the leader');
+$cluster->becomes(\@all,
+	'SELECT count(*) FROM pg_ls_waldir() WHERE name = pg_walfile_name(pg_current_wal_lsn())',
+	1, "after the update, pg_walfile_name() finds each server's current file");
+is(streamed($leader, 'released', 2), 'ok 1 2',
+	'a slot of the last release streams from the leader');
 
 $cluster->lead($follower);
 $cluster->insert(3);
-is(streamed($leader, 'released', 3), 'ok 1 2 3', 'a slot of the last release streams from a follower');
+is(streamed($leader, 'released', 3),
+	'ok 1 2 3', 'a slot of the last release streams from a follower');
 is(streamed($leader, 'shared', 3, user => 'listed'),
 	'ok 1 2 3', 'a replication role is still relayed to its failover slot');
 is(streamed($follower, 'updated', 3), 'ok 2 3', 'a slot from after the update follows the leader');
-is($cluster->differences($follower), '', 'no node differs after the update');
+is($cluster->differences($follower),  '',       'no node differs after the update');
 
 done_testing();

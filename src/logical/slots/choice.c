@@ -52,13 +52,15 @@ describe_client(pid_t pid)
  *
  * A subscriber compares the LSNs of the two slots.  If only the copy had positions, it would skip
  * all later changes of the table; in the opposite case, the copy would never end.  It does not say
- * which slot is its subscription's, but is streaming that with the same connection string.
+ * which slot is its subscription's, but is streaming that with the same connection string, unless
+ * that stream has just ended.
  */
 static int
 find_subscription(void)
 {
 	int			of_role = 0;
 	int			of_host = 0;
+	int			idle = 0;
 	const char *own;
 
 	pgstat_clear_backend_activity_snapshot();
@@ -72,8 +74,12 @@ find_subscription(void)
 			of_role |= kind;
 		if (strcmp(other, own) == 0)
 			of_host |= kind;
+		if (slot->is_for_subscriber && other[0] == '\0' && !is_table_copy(NameStr(slot->name)))
+			idle = ORDINARY;
 	}
-	return of_host != 0 ? of_host : of_role;	/* proxies can have several addresses */
+	if (of_role == 0)
+		return 0;
+	return idle | (of_host != 0 ? of_host : of_role);	/* proxies can have several addresses */
 }
 
 bool
@@ -104,9 +110,9 @@ raft_failover_slot_check_table_copy(const char *name)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("could not determine the subscription that replication slot \"%s\" is for", name),
 			 kinds == 0 ? errdetail("This role is not streaming from this server.") :
-			 errdetail("This role is streaming both a failover slot and a slot of this server."),
+			 errdetail("This role is streaming a failover slot.  But it is also streaming a slot of this server, or such a slot for pgoutput is inactive."),
 			 kinds == 0 ? errhint("Let the subscription connect to one server, or to the leader.") :
-			 errhint("Give each subscription its own role, or disable the other one during the copy.")));
+			 errhint("Give each subscription its own role, and resume or drop the inactive slots of this server.")));
 }
 
 bool

@@ -166,7 +166,7 @@ call_with_lsn(PGFunction original, FunctionCallInfo fcinfo)
 	Datum		result;
 
 	/* A value such as FFFFFFFF/FFFFFFFF does stand for the end. */
-	if (!limit.isnull && raft_index_at(PG_GETARG_LSN(1)) != 0 && PG_GETARG_LSN(1) < PG_INT64_MAX &&
+	if (!limit.isnull && !raft_is_server_lsn(PG_GETARG_LSN(1)) && PG_GETARG_LSN(1) < PG_INT64_MAX &&
 		slot != NULL && slot->database == MyDatabaseId && !slot->is_invalid &&
 		slot->confirmed != InvalidXLogRecPtr && raft_replicates_database())
 		fcinfo->args[1].value = LSNGetDatum(find_lsn(slot, PG_GETARG_LSN(1)));

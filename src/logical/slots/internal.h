@@ -212,6 +212,7 @@ typedef struct RaftLocalSlot
 	NameData	name;
 	Oid			database;		/* InvalidOid for a physical slot */
 	bool		is_for_failover_slot;
+	bool		is_for_subscriber;	/* is its plugin pgoutput? */
 	bool		is_persistent;
 	bool		is_invalid;
 	pid_t		pid;			/* the process that has acquired the slot, or 0 */

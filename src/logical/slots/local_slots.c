@@ -32,6 +32,7 @@ describe_slot(ReplicationSlot *shared)
 	slot->name = copy.data.name;
 	slot->database = copy.data.database;
 	slot->is_for_failover_slot = strcmp(NameStr(copy.data.plugin), RAFT_EXTENSION) == 0;
+	slot->is_for_subscriber = strcmp(NameStr(copy.data.plugin), "pgoutput") == 0;
 	slot->is_persistent = copy.data.persistency == RS_PERSISTENT;
 	slot->is_invalid = raft_replication_slot_is_invalid(&copy);
 	slot->pid = raft_replication_slot_pid(&copy);

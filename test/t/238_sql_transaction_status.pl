@@ -6,6 +6,7 @@ use warnings;
 
 use RaftDatabases;
 use RaftInjection;
+use RaftPreload;
 use Test::More;
 
 my $cluster = RaftDatabases->new(settings => { max_prepared_transactions => 2 });
@@ -46,7 +47,8 @@ sub use_xids
 {
 	my ($n) = @_;
 
-	return $cluster->node($leader)->safe_psql(template1 =>
+	return $cluster->node($leader)
+	  ->safe_psql(template1 =>
 		  "DO \$\$ BEGIN FOR i IN 1..$n LOOP PERFORM txid_current(); COMMIT; END LOOP; END \$\$");
 }
 
@@ -69,8 +71,8 @@ my $rolled_back = $client->run('BEGIN', $insert);
 
 $client->run('ROLLBACK');
 my %committed = (
-	'that wrote nothing'     => $client->value('SELECT pg_current_xact_id()'),
-	'known only by its xmin' => $client->value('INSERT INTO orders VALUES (1) RETURNING xmin'),
+	'that wrote nothing'       => $client->value('SELECT pg_current_xact_id()'),
+	'known only by its xmin'   => $client->value('INSERT INTO orders VALUES (1) RETURNING xmin'),
 	'that is a subtransaction' =>
 	  $client->run('BEGIN', 'SAVEPOINT s', 'INSERT INTO orders VALUES (2) RETURNING xmin'));
 $client->run('COMMIT');
@@ -98,8 +100,10 @@ $cluster->becomes(
 	[ $cluster->names ],
 	'SELECT bool_and(pg_xact_status(xact) IS NOT DISTINCT FROM $$committed$$) FROM outbox',
 	't', 'every node confirms the commits of both leaders');
-$cluster->becomes([ $cluster->names ],
-	status_of($rolled_back, $lost), 'aborted', 'every node denies what has not committed');
+$cluster->becomes(
+	[ $cluster->names ],
+	status_of($rolled_back, $lost),
+	'aborted', 'every node denies what has not committed');
 $leader = $cluster->lead($crashed);
 is(as_shop($leader, status_of(@paid)), 'committed', 'a leader confirms those of its earlier term');
 
@@ -126,7 +130,8 @@ sub loads
 
 	use_xids(2000);
 	my $since = as_shop($leader, $mark);
-	as_shop($leader,
+	as_shop(
+		$leader,
 		"INSERT INTO orders SELECT i, repeat(md5(i::text), 30)
 			FROM generate_series($first, $first + $n - 1) i");
 	$write->();
@@ -158,7 +163,8 @@ $repair->send_query('SELECT raft_repair()');
 $points->wait_reached('snapshot_locked');
 use_xids(25_000);
 loads(
-	$follower, 200_000, 5,
+	$follower,
+	200_000, 5,
 	sub {
 		$points->clear('snapshot_locked');
 		$repair->answer;
@@ -186,10 +192,14 @@ foreach my $name ($cluster->names)
 as_shop($leader, q{COMMIT PREPARED 'kept'}, q{ROLLBACK PREPARED 'undone'});
 is(as_shop($leader, status_of($prepared{kept})),
 	'committed', 'a leader confirms COMMIT PREPARED at once');
-$cluster->becomes([ $cluster->names ],
-	status_of($prepared{kept}), 'committed', 'every node confirms COMMIT PREPARED');
-$cluster->becomes([ $leader, grep { $_ ne $spare } $cluster->others($leader) ],
-	status_of($prepared{undone}), 'aborted', 'ROLLBACK PREPARED makes a transaction aborted');
+$cluster->becomes(
+	[ $cluster->names ],
+	status_of($prepared{kept}),
+	'committed', 'every node confirms COMMIT PREPARED');
+$cluster->becomes(
+	[ $leader, grep { $_ ne $spare } $cluster->others($leader) ],
+	status_of($prepared{undone}),
+	'aborted', 'ROLLBACK PREPARED makes a transaction aborted');
 $cluster->becomes([ $cluster->names ], $unread, 0, 'readers pass decided transactions');
 
 # --- ids of another database ---
@@ -204,5 +214,28 @@ $cluster->value($leader, 'SELECT pg_current_xact_id()', dbname => 'postgres');
 is($cluster->value($leader, status_of($elsewhere), dbname => 'postgres'),
 	'unknown', 'a database in which ids are asked for denies no commit of another');
 is(as_shop($leader, status_of($lost)), 'aborted', 'an id that no database has committed is denied');
+
+# --- a group that has run for long ---
+
+my $counter = RaftPreload::compile_module('counter');
+
+($follower, $spare) = $cluster->others($leader);
+$cluster->node($leader)->safe_psql(
+	template1 => "SET raft_pg.local_writes = on;
+	CREATE FUNCTION pg_temp.skip_xids(int) RETURNS void LANGUAGE c AS '$counter';
+	SELECT pg_temp.skip_xids(20000000); SELECT pg_current_xact_id(); CHECKPOINT");
+$cluster->empty($spare);
+loads(
+	$spare, 300_000, 5,
+	sub {
+		$cluster->start_again($spare);
+		$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) })
+		  foreach qw(postgres app);
+	},
+	"a new server's xmin hides no row in a group that has used 20 million ids");
+loads(
+	$follower, 400_000, 5,
+	sub { $cluster->execute($follower, 'SELECT raft_repair()') },
+	'a repair lets a follower serve loaders again that is 20 million ids behind');
 
 done_testing();

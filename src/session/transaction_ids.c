@@ -12,13 +12,13 @@
 #include "access/xact.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "replication/builtins/xid_segment.h"
 #include "replication/builtins/xids.h"
 #include "replication/commit/fence.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/twophase_hooks.h"
 #include "server/tables/committed_xids.h"
 #include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "util/execution.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
@@ -106,7 +106,7 @@ raft_sql_current_snapshot(PG_FUNCTION_ARGS)
 	offset = raft_xids_offset(&floor);
 	xmax = raft_full_xid(snapshot->xmax) + offset;
 	xmin = xmax - (snapshot->xmax - snapshot->xmin);
-	if (raft_sees_group_xids() && raft_xids_are_named())
+	if (raft_sees_group_xids() && raft_has_version_1_1())
 	{
 		raft_in_doubt_hooks->add_ids(snapshot, running);
 		if (xmax - offset < raft_first_reliable_xid(raft_group_find_unlocked(MyDatabaseId)))

@@ -12,11 +12,11 @@
 #include "membership/ask_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
-#include "replication/builtins/xid_segment.h"
 #include "replication/builtins/xids.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/twophase_hooks.h"
 #include "server/tables/committed_xids.h"
+#include "server/tables/table.h"
 #include "session/transaction_ids.h"
 #include "status/cluster.h"
 #include "util/execution.h"
@@ -103,7 +103,7 @@ group_status(uint64 id)
 	reliable = raft_first_reliable_xid(group);
 	if (status != NULL && id - offset >= reliable)
 		return status;
-	if (!raft_xids_are_named())
+	if (!raft_has_version_1_1())
 		return NULL;
 
 	/* This takes a new MVCC snapshot, which GetLatestSnapshot() refuses in a parallel query. */

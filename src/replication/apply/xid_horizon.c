@@ -16,6 +16,7 @@
 #include "replication/builtins/xids.h"
 #include "server/group/workers.h"
 #include "server/proposal/proposals.h"
+#include "server/tables/table.h"
 #include "util/pg_private.h"
 #include "utils/snapmgr.h"
 
@@ -74,7 +75,7 @@ raft_note_session_commits(RaftSeenXids *seen, RaftIndex first, RaftIndex last)
 	RaftGroup  *group;
 	RaftLogReader *reader;
 
-	if (first > last || !raft_xids_are_named())
+	if (first > last || !raft_has_version_1_1())
 		return;
 	group = raft_group_find_unlocked(MyDatabaseId);
 	reader = raft_log_reader_create(group->log, group->log_file);

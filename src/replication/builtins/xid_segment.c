@@ -20,12 +20,6 @@
 /* The most subtransactions that a segment names.  It must fit into the smallest entry. */
 #define MAX_CHILDREN	64
 
-bool
-raft_xids_are_named(void)
-{
-	return raft_table_exists(&raft_committed_xids_table);
-}
-
 /* Begins a segment, and appends all but the subtransactions.  Returns its offset. */
 static int
 begin_segment(StringInfo out, int flags, uint64 id, uint64 horizon)
@@ -56,7 +50,7 @@ raft_xid_segment_encode(RaftGroup *group, StringInfo out, bool is_committing)
 	uint64		id;
 	int			begin;
 
-	if (!raft_xids_are_named())
+	if (!raft_has_version_1_1())
 		return;
 	id = raft_xids_own_id(group);
 

@@ -17,14 +17,11 @@
 #define RAFT_XID_UNDECIDED	0x02	/* the segment does not say that the id has committed */
 #define RAFT_XID_ABRIDGED	0x04	/* of the subtransactions, only the last one is named */
 
-/* Returns true if the database has SQL version 1.1, from which on entries have the segment. */
-extern bool raft_xids_are_named(void);
-
 /* Appends a RAFT_SEGMENT_XID that names no subtransaction.  Ids are as SQL sees them. */
 extern void raft_xid_segment_append(StringInfo out, int flags, uint64 id, uint64 horizon);
 
 /*
- * Appends the RAFT_SEGMENT_XID of the current transaction, if raft_xids_are_named().  Without
+ * Appends the RAFT_SEGMENT_XID of the current transaction, from SQL version 1.1 on.  Without
  * "is_committing", it only tells followers the id that their transactions must reach.
  */
 extern void raft_xid_segment_encode(RaftGroup *group, StringInfo out, bool is_committing);

@@ -30,6 +30,7 @@
 #include "server/group/workers.h"
 #include "server/proposal/propose.h"
 #include "server/tables/node.h"
+#include "server/tables/table.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
@@ -237,7 +238,7 @@ raft_xids_show(uint64 id)
 {
 	RaftGroup  *group;
 
-	if (!is_requested || shown != 0 || !raft_xids_are_named())
+	if (!is_requested || shown != 0 || !raft_has_version_1_1())
 		return;
 	group = raft_group_require();
 	if (raft_crosses(ELECTION_GAP, id >= pg_atomic_read_u64(&group->xids->reserved)))

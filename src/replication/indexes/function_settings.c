@@ -499,7 +499,7 @@ put_named(StringInfo out, const char *name)
 
 	/* We vouch for no placeholder, which any role may set before its library is loaded. */
 	if (!is_ours(name) && !stays_here(name, context))
-		put_item(out, context == PGC_SUSET && raft_sql_version() > 0 ? psprintf("!%s", name) : name,
+		put_item(out, context == PGC_SUSET && raft_has_version_1_1() ? psprintf("!%s", name) : name,
 				 GetConfigOption(name, true, false));
 }
 
@@ -590,7 +590,7 @@ raft_index_settings_of_writer(const RaftIndexNeeds *needs)
 	StringInfoData out;
 
 	raft_index_settings_check(needs);
-	if (needs->guarded == NIL || raft_sql_version() == 0)
+	if (needs->guarded == NIL || !raft_has_version_1_1())
 		return settings;
 	initStringInfo(&out);
 	appendStringInfoString(&out, settings);

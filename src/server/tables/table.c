@@ -300,9 +300,9 @@ table_oid(const RaftTable *table)
 }
 
 bool
-raft_table_exists(const RaftTable *table)
+raft_has_version_1_1(void)
 {
-	return OidIsValid(table_oid(table));
+	return OidIsValid(table_oid(&raft_committed_xids_table));
 }
 
 const RaftTable *

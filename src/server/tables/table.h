@@ -126,8 +126,8 @@ extern void raft_tables_check(void);
 /* Returns the OIDs of those of our tables that this database has, without locking them. */
 extern List *raft_table_oids(void);
 
-/* Returns true if this database has the table.  That is much faster than raft_sql_version(). */
-extern bool raft_table_exists(const RaftTable *table);
+/* Returns true from SQL version 1.1 on.  Unlike raft_sql_version(), this is cheap enough for each row. */
+extern bool raft_has_version_1_1(void);
 
 /* Returns the definition of the table with this OID, or NULL if it is not one of our tables. */
 extern const RaftTable *raft_table_find(Oid relation);

@@ -151,6 +151,18 @@ is($client->errors('UPDATE tree SET children = 0; ALTER TABLE tree ALTER childre
 	'', 'such a table can be filled by one statement, and then get a constraint');
 
 must(
+	'CREATE TABLE email (address text, ok bool)',
+	q{CREATE FUNCTION plain(email text) RETURNS text LANGUAGE sql IMMUTABLE
+		AS $$SELECT replace(lower(email), ' ', '') || coalesce(substring(email from 99), '')$$},
+	'CREATE INDEX ON email (plain(address))',
+	q{INSERT INTO email VALUES ('a'), ('B')});
+is( $client->errors(
+		q{UPDATE email SET ok = true; UPDATE email SET ok = false WHERE address = 'B';
+		  ALTER TABLE email ALTER ok SET NOT NULL}),
+	'',
+	"a function whose parameter has a table's name does not count as reading that table");
+
+must(
 	q{INSERT INTO tree SELECT i, 'old' FROM generate_series(100, 20099) i;
 	  INSERT INTO tree VALUES (4, 'late'); UPDATE tree SET parent = 4 WHERE id >= 100});
 finds(q{tree WHERE above(parent) = 'late'},

@@ -126,9 +126,9 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 /* --- pg_replication_slots --- */
 
 /*
- * Returns the value that a session with positions sees for an LSN column of pg_replication_slots,
- * or InvalidXLogRecPtr for null.  "failover_slot" is NULL for an ordinary slot.  Where that is safe, we
- * shift its LSNs, so that their difference from pg_current_wal_lsn() is still the lag in bytes.
+ * Returns the value that a session with positions sees for an LSN column of pg_replication_slots.
+ * "failover_slot" is NULL for an ordinary slot.  We shift the LSNs of such a slot, so that their difference
+ * from pg_current_wal_lsn() is still the lag in bytes.
  *
  * Debezium insists that restart_lsn precedes its own position.  A connected consumer also confirms
  * the entries that store its confirmations, which only RaftFailoverSlot.reached reflects.
@@ -136,20 +136,11 @@ raft_sql_unserved_slots(PG_FUNCTION_ARGS)
 static XLogRecPtr
 show_lsn(const RaftLocalSlot *slot, const RaftFailoverSlot *failover_slot, bool is_restart, XLogRecPtr lsn)
 {
-	if (failover_slot == NULL && !raft_is_replication_role())
-	{
-		/*
-		 * A shifted value grows with the position, so it would pass the mark of a cutover although
-		 * the consumer has not moved.  A slot of another database has no value to compare with.
-		 */
-		if (!is_restart)
-			return slot->database == MyDatabaseId ? lsn : InvalidXLogRecPtr;
-
-		/* The consumer of an ordinary slot compares it with the LSNs in its stream. */
-		if (slot->database == MyDatabaseId && has_rolreplication(GetOuterUserId()) &&
-			!is_member_of_role(GetOuterUserId(), ROLE_PG_MONITOR))
-			return lsn;
-	}
+	/* But the consumer of an ordinary slot compares them with the LSNs in its stream. */
+	if (failover_slot == NULL && slot->database == MyDatabaseId && !raft_is_replication_role() &&
+		has_rolreplication(GetOuterUserId()) &&
+		!is_member_of_role(GetOuterUserId(), ROLE_PG_MONITOR))
+		return lsn;
 	if (failover_slot == NULL)
 		return raft_current_position() - (GetXLogWriteRecPtr() - lsn);
 	if (is_restart)
@@ -187,13 +178,7 @@ raft_sql_slot_column(PG_FUNCTION_ARGS)
 		PG_RETURN_DATUM(PG_GETARG_DATUM(2));
 	failover_slot = raft_local_slot_is_ours(slot) ? raft_failover_slot_find(NameStr(slot->name)) : NULL;
 	if (type == PG_LSNOID)
-	{
-		XLogRecPtr	lsn =
-			show_lsn(slot, failover_slot, strcmp(column, "restart_lsn") == 0, PG_GETARG_LSN(2));
-
-		fcinfo->isnull = lsn == InvalidXLogRecPtr;
-		PG_RETURN_LSN(lsn);
-	}
+		PG_RETURN_LSN(show_lsn(slot, failover_slot, strcmp(column, "restart_lsn") == 0, PG_GETARG_LSN(2)));
 	PG_RETURN_DATUM(type == NAMEOID && failover_slot != NULL ?
 					NameGetDatum(&failover_slot->plugin) : PG_GETARG_DATUM(2));
 }

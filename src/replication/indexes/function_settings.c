@@ -37,6 +37,7 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_rewrite.h"
 #include "catalog/pg_type.h"
+#include "funcapi.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
 #include "parser/scansup.h"
@@ -217,11 +218,14 @@ add_operator_class(SettingScan *scan, Oid class)
  *
  * PostgreSQL cannot tell us which settings a function reads, and sending all settings would put the
  * secrets that sessions keep in them into the log.  The source may be in any language, so we take
- * each word before a parenthesis for a function, and any other for a relation or a type.
+ * each word before a parenthesis for a function, and any other for a relation or a type.  The
+ * names in "parameters" (String) can mean a relation only between FROM and WHERE.
  */
 static void
-scan_source(SettingScan *scan, const char *source)
+scan_source(SettingScan *scan, const char *source, const List *parameters)
 {
+	bool		is_in_from = false;
+
 	for (const char *next = source; *next != '\0';)
 	{
 		const char *word = next;
@@ -249,9 +253,16 @@ scan_source(SettingScan *scan, const char *source)
 						 psprintf("'%s')", pnstrdup(next, strcspn(next, "';=" BLANKS))));
 		else
 		{
-			add_namesakes(scan, *next == '(' ? ProcedureRelationId : RelationRelationId, name);
+			if (*next == '(')
+				add_namesakes(scan, ProcedureRelationId, name);
+			else if (is_in_from || !list_member(parameters, makeString(name)))
+				add_namesakes(scan, RelationRelationId, name);
 			add_namesakes(scan, TypeRelationId, name);
 		}
+		if (strcmp(name, "from") == 0 || strcmp(name, "join") == 0 || strcmp(name, "table") == 0)
+			is_in_from = true;
+		else if (strcmp(name, "where") == 0)
+			is_in_from = false;
 		pfree(name);
 	}
 }
@@ -305,6 +316,10 @@ static void
 scan_function(SettingScan *scan, Oid function)
 {
 	HeapTuple	row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+	List	   *parameters = NIL;
+	Oid		   *types;
+	char	  **names;
+	char	   *modes;
 	Datum		value;
 
 	if (!HeapTupleIsValid(row))
@@ -320,8 +335,10 @@ scan_function(SettingScan *scan, Oid function)
 													makeString(slash != NULL ? slash + 1 : path));
 		return;
 	}
+	for (int i = get_func_arg_info(row, &types, &names, &modes); names != NULL && i-- > 0;)
+		parameters = lappend(parameters, makeString(names[i]));
 	value = raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_prosrc);
-	scan_source(scan, TextDatumGetCString(value));
+	scan_source(scan, TextDatumGetCString(value), parameters);
 	if (VARSIZE_ANY_EXHDR(DatumGetPointer(value)) > 0)
 		add_casts(scan);
 }

@@ -29,6 +29,21 @@ is_table_copy(const char *name)
 	return length > 0 && name[length] == '\0';
 }
 
+/* Returns true if a subscription could stream this slot from this node. */
+static bool
+is_for_subscription(const RaftLocalSlot *slot)
+{
+	const RaftFailoverSlot *failover_slot;
+
+	if (is_table_copy(NameStr(slot->name)))
+		return false;
+	if (!slot->is_for_failover_slot)
+		return slot->is_for_subscriber;
+	return raft_group_role(raft_group_require()) == RAFT_LEADER &&
+		(failover_slot = raft_failover_slot_find(NameStr(slot->name))) != NULL &&
+		strcmp(NameStr(failover_slot->plugin), "pgoutput") == 0;
+}
+
 /* Returns the role and the client's host of a WAL sender, or "" for any other process. */
 static const char *
 describe_client(pid_t pid)
@@ -74,8 +89,8 @@ find_subscription(void)
 			of_role |= kind;
 		if (strcmp(other, own) == 0)
 			of_host |= kind;
-		if (slot->is_for_subscriber && other[0] == '\0' && !is_table_copy(NameStr(slot->name)))
-			idle = ORDINARY;
+		if (other[0] == '\0' && is_for_subscription(slot))
+			idle |= kind;
 	}
 	if (of_role == 0)
 		return 0;
@@ -110,9 +125,9 @@ raft_failover_slot_check_table_copy(const char *name)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("could not determine the subscription that replication slot \"%s\" is for", name),
 			 kinds == 0 ? errdetail("This role is not streaming from this server.") :
-			 errdetail("This role is streaming a failover slot.  But it is also streaming a slot of this server, or such a slot for pgoutput is inactive."),
+			 errdetail("There are both failover slots and slots of this server for pgoutput that this role is streaming, or that are inactive."),
 			 kinds == 0 ? errhint("Let the subscription connect to one server, or to the leader.") :
-			 errhint("Give each subscription its own role, and resume or drop the inactive slots of this server.")));
+			 errhint("Give each subscription its own role, and resume or drop the inactive slots.")));
 }
 
 bool

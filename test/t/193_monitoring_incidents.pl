@@ -118,7 +118,7 @@ $cluster->wait_until(
 	});
 finds($ahead, qr/\|$leader\|warning\|lagging slot\|cdc\|/, 'a forgotten slot is found');
 is((perform('A slot was forgotten', 'the server of the finding' => $leader))[0],
-	'cdc|raft_pg|postgres', "the manual's query shows a forgotten slot as a failover slot");
+	'cdc|test_decoding|postgres', "the manual's query shows a forgotten slot");
 $cluster->slots_become([ $cluster->names ], '', 'the slot is dropped on all servers');
 
 # --- a lost majority ---

@@ -154,8 +154,8 @@ $stop->clear('snapshot_commit');
 repaired('a repair succeeds after a failed one');
 is(progress($other, 'last_error'),
 	'', 'the error of a failed snapshot disappears after the next one');
-is(@{ $old->query('SELECT FROM commands')->{rows} },
-	$rows + 5, 'a transaction that is older than a snapshot sees its rows');
+is($old->query('SELECT FROM commands')->{error}{C},
+	'40001', 'a transaction that is older than a snapshot is refused its rows');
 $old->close;
 
 my $reader = $cluster->client($other);

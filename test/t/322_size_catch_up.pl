@@ -193,7 +193,9 @@ $cluster->eventually(
 		  /process $pid still waiting/;
 	});
 $stop->clear('snapshot_commit');
-is($late->answer->{rows}[0][0], 2, 'a reader that has waited for a snapshot finds the new table');
+is($late->answer->{error}{C},
+	'40001', 'EXECUTE does not read the new table with the MVCC snapshot from before its wait');
+is($late->value('EXECUTE second'), 2, 'a reader that has waited for a snapshot finds the new table');
 is($repair->answer->{error}{M}, undef, 'a repair succeeds with more tables than locks');
 all_equal('many tables');
 

@@ -48,6 +48,7 @@
 #include "session/primary_only.h"
 #include "session/relay.h"
 #include "session/termination.h"
+#include "standby/standby.h"
 #include "status/status.h"
 #include "twophase/twophase.h"
 #include "util/after_commit.h"
@@ -93,7 +94,8 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_control_part, &log_part, &inboxes_part, &raft_slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
-	&raft_worker_failures_part, &raft_twophase_part, &raft_inspection_part
+	&raft_worker_failures_part, &raft_twophase_part, &raft_inspection_part,
+	&raft_shown_positions_part
 };
 
 /*

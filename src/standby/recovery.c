@@ -323,6 +323,7 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 		return original(fcinfo);
 	}
 	shown_position = raft_current_position();
+	raft_position_note_shown(shown_position);
 	hidden_lsn = DatumGetLSN(original(fcinfo));
 	PG_RETURN_LSN(shown_position);
 }

@@ -13,6 +13,7 @@
 
 #include "access/xlogdefs.h"
 #include "nodes/execnodes.h"
+#include "server/group/group.h"
 
 /* The number of bytes by which each log entry advances the position. */
 #define RAFT_ENTRY_BYTES	(64 * 1024)
@@ -50,6 +51,15 @@ raft_index_at(XLogRecPtr position)
 
 /* Returns the position of the last entry that this node knows to be committed. */
 extern XLogRecPtr raft_current_position(void);
+
+/* Describes the part of a group's shared memory that the next two functions use. */
+extern const RaftGroupPart raft_shown_positions_part;
+
+/* Records that pg_current_wal_lsn() returns this position. */
+extern void raft_position_note_shown(XLogRecPtr position);
+
+/* Returns an LSN of this server's WAL in a form that can be compared with such positions. */
+extern XLogRecPtr raft_shift_lsn(XLogRecPtr lsn);
 
 /*
  * Returns true if raft_pg.replication_roles covers the session's role, and this database has a

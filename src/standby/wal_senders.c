@@ -29,12 +29,12 @@ RAFT_SQL_FUNCTION(raft_sql_standby_name);
 #define SENT_LSN	2
 
 /*
- * Sets those LSNs in the result of pg_stat_get_wal_senders() to NULL that the caller could not
- * subtract from pg_current_wal_lsn().  The WAL sender of a failover slot reports positions in its group's log, and
- * any other reports this server's LSNs.
+ * Makes the LSNs in the result of pg_stat_get_wal_senders() comparable with the caller's
+ * pg_current_wal_lsn(), or else NULL.  The WAL sender of a failover slot reports positions in its
+ * group's log, and any other reports this server's LSNs.
  */
 static void
-hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)
+adapt_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	Tuplestorestate *senders = result->setResult;
@@ -45,17 +45,26 @@ hide_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 	{
 		Row			row = {0};
 		PGPROC	   *sender;
-		bool		is_hidden = sees_positions;
+		bool		has_positions;
+		bool		is_hidden;
 
 		slot_getallattrs(slot);
-		if (!slot->tts_isnull[SENT_LSN] &&
-			raft_index_at(DatumGetLSN(slot->tts_values[SENT_LSN])) != 0)
-			is_hidden = !sees_positions ||
-				(sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
-				sender->databaseId != MyDatabaseId;
+		has_positions = !slot->tts_isnull[SENT_LSN] &&
+			!raft_is_server_lsn(DatumGetLSN(slot->tts_values[SENT_LSN]));
+		is_hidden = has_positions &&
+			(!sees_positions ||
+			 (sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
+			 sender->databaseId != MyDatabaseId);
 		for (int i = 0; i < result->setDesc->natts; i++)
-			add(&row, slot->tts_values[i], slot->tts_isnull[i] ||
-				(is_hidden && TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID));
+		{
+			Datum		value = slot->tts_values[i];
+			bool		is_lsn = !slot->tts_isnull[i] &&
+				TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID;
+
+			if (is_lsn && sees_positions && raft_is_server_lsn(DatumGetLSN(value)))
+				value = LSNGetDatum(raft_shift_lsn(DatumGetLSN(value)));
+			add(&row, value, slot->tts_isnull[i] || (is_lsn && is_hidden));
+		}
 		put_row(fcinfo, &row);
 	}
 	ExecDropSingleTupleTableSlot(slot);
@@ -105,7 +114,7 @@ raft_sql_stat_get_wal_senders(PG_FUNCTION_ARGS)
 	RaftGroupStatus status;
 
 	(void) raft_builtin_original(fcinfo) (fcinfo);
-	hide_lsns(fcinfo, raft_sees_positions());
+	adapt_lsns(fcinfo, raft_sees_positions());
 	if (!raft_sees_positions() || (group = raft_my_group()) == NULL)
 		return (Datum) 0;
 	raft_group_get_status(group, &status);

@@ -181,7 +181,11 @@ my $sender = $cluster->client($leader, replication => 'database', application_na
 my $sent   = q{SELECT sent_lsn IS NULL FROM pg_stat_replication WHERE application_name = 'cdc'};
 $sender->send_query('START_REPLICATION SLOT cdc LOGICAL 0/0');
 $cluster->becomes($leader, $sent, 'f', 'a superuser sees a WAL sender with its LSNs');
-is(ask($leader, 'monitor', $sent), 't', 'a replication role sees a WAL sender without its LSNs');
+is( ask($leader, 'monitor',
+		q{SELECT pg_current_wal_lsn() - sent_lsn BETWEEN 0 AND 1e9 FROM pg_stat_replication
+		WHERE application_name = 'cdc'}),
+	't',
+	"a replication role can compare a WAL sender's LSNs with its positions");
 $sender->close;
 
 $writer->run('SET synchronous_commit = remote_apply');

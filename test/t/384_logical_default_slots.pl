@@ -176,14 +176,17 @@ is(peek($leader, 'own', 'NULL'), 102, "a server's slot advances no further than 
 
 my $own = q{FROM pg_replication_slots WHERE slot_name = 'own'};
 is( cdc($leader)->value("SELECT confirmed_flush_lsn < '40000/0' $own")
-	  . $admin->value("$current - restart_lsn BETWEEN 1 AND 1e8 $own"),
+	  . $admin->value("$current - confirmed_flush_lsn BETWEEN 1 AND 1e8 $own"),
 	'tt',
 	"a consumer sees the LSN of a server's slot, and an administrator its lag");
 
 my $mark = $admin->value($current);
-$admin->run(('SELECT pg_current_xact_id()') x 20);
-is($admin->value("SELECT confirmed_flush_lsn >= '$mark' $own"),
+$admin->run(('SELECT pg_current_xact_id()', $current) x 40);
+is($admin->value("SELECT greatest(restart_lsn, confirmed_flush_lsn) >= '$mark' $own"),
 	'f', "a server's slot that nobody reads does not pass the mark of a cutover");
+cdc($leader)->run(q{SELECT count(*) FROM pg_logical_slot_get_changes('own', NULL, NULL)});
+is($admin->value("SELECT confirmed_flush_lsn >= '$mark' $own"),
+	't', "a server's slot passes that mark once it has been read");
 like(consumer($leader)->start('own', $end),
 	qr/^22023/, "a server's slot refuses to stream from a position");
 like(consumer($leader)->start('own', 'FF/0'),
@@ -216,6 +219,14 @@ like(
 drop($leader, 'paused');
 like(outcome(consumer($first), $table_copy),
 	qr/^55000/, "a follower refuses a copy for a subscription that streams from the leader");
+$cluster->execute('plain', 'ALTER SUBSCRIPTION items DISABLE');
+$cluster->wait_for($leader,
+	q{SELECT NOT active FROM pg_replication_slots WHERE slot_name = 'items'});
+like(
+	outcome(consumer($leader, user => 'feed'), $table_copy),
+	qr/^55000: could not determine/,
+	'a copy is refused if its subscription may have a failover slot that is inactive');
+$cluster->execute('plain', 'ALTER SUBSCRIPTION items ENABLE');
 $cluster->execute('plain', 'DROP SUBSCRIPTION olds');
 
 # --- a leader that cannot connect to itself ---

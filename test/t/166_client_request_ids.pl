@@ -86,7 +86,13 @@ sub aged_request
 	return sprintf '%s-%s-7000-8000-%012d', unpack('A8 A4', $made), ++$serial;
 }
 
+$cluster->on_leader(payment(new_request(), 'hash'));
+is($cluster->outcome($leader, payment(aged_request(2), 'hash')),
+	'ok', 'a hash that looks expired can be used where ids do not tell their age');
+
 my $expired = aged_request(1.1);
+$cluster->on_leader(payment(aged_request(0), 'aged'));
+$cluster->catch_up;
 like($cluster->outcome($_, "SELECT raft_resolve_request('$expired')"),
 	qr/^22023.*has expired/, "an expired id is not called aborted on $_")
   foreach @names;

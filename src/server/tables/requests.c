@@ -19,6 +19,7 @@
  */
 #include "postgres.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
@@ -30,6 +31,7 @@
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
@@ -83,22 +85,7 @@ raft_request_choose_retention(const pg_uuid_t *id)
 	int64		age;
 
 	/* The row must outlast raft_request_check_age() on a server whose clock is behind ours. */
-	return get_age(id, &age) ? 2 * retention + Max(-age, 0) : retention;
-}
-
-void
-raft_request_check_age(const pg_uuid_t *id)
-{
-	int64		age;
-
-	if (get_age(id, &age) && age >= raft_request_retention_s * USECS_PER_SEC)
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("request id \"%s\" has expired",
-						DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(id)))),
-				 errdetail("It was made %lld s ago, and \"raft_pg.request_retention\" is %d s.  A request with this id may have been committed.",
-						   (long long) (age / USECS_PER_SEC), raft_request_retention_s),
-				 errhint("Look for its effects in your tables.  If the id is new, check the clocks of the client and the server.")));
+	return get_age(id, &age) && age < retention ? 2 * retention + Max(-age, 0) : retention;
 }
 
 static void
@@ -173,6 +160,45 @@ index_on_time(Relation relation)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("table \"%s.requests\" does not have an index", RAFT_SCHEMA)));
+}
+
+/*
+ * Returns true if the row that expires last has a UUID of version 7.  That row is there as long as
+ * no other is stored, since only a new row makes us delete expired ones.
+ */
+static bool
+is_version_7_in_use(void)
+{
+	Relation	relation = raft_table_open(&raft_requests_table, AccessShareLock);
+	Relation	index = index_open(index_on_time(relation), AccessShareLock);
+	SysScanDesc scan = systable_beginscan_ordered(relation, index, SnapshotSelf, 0, NULL);
+	HeapTuple	tuple = systable_getnext_ordered(scan, BackwardScanDirection);
+	RaftRequest request = {0};
+	int64		age;
+
+	if (tuple != NULL)
+		read_row(relation, tuple, &request);
+	systable_endscan_ordered(scan);
+	index_close(index, AccessShareLock);
+	table_close(relation, AccessShareLock);
+	return get_age(&request.id, &age);
+}
+
+void
+raft_request_check_age(const pg_uuid_t *id)
+{
+	int64		age;
+
+	/* Where the ids are hashes, a few in a million look like old UUIDs of version 7. */
+	if (get_age(id, &age) && age >= raft_request_retention_s * USECS_PER_SEC &&
+		is_version_7_in_use())
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("request id \"%s\" has expired",
+						DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(id)))),
+				 errdetail("It was made %lld s ago, and \"raft_pg.request_retention\" is %d s.  A request with this id may have been committed.",
+						   (long long) (age / USECS_PER_SEC), raft_request_retention_s),
+				 errhint("Look for its effects in your tables.  If the id is new, check the clocks of the client and the server.")));
 }
 
 void

@@ -180,22 +180,13 @@ check_epochs(void)
 static void
 check_failover_slots(void)
 {
-	Relation	table;
-	Snapshot	snapshot;
-
-	if (!raft_database_is_alone(MyDatabaseId))
-		return;
-	table = raft_table_open(&raft_failover_slots_table, AccessShareLock);
-	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	if (raft_table_last_row(table, NULL, 0, snapshot) != NULL)
+	if (raft_database_is_alone(MyDatabaseId) && raft_table_has_rows(&raft_failover_slots_table))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot leave the Raft group while database \"%s\" has failover slots",
 						get_database_name(MyDatabaseId)),
 				 errdetail("A plain server would skip all changes for a consumer that has stored a position."),
 				 errhint("Drop the slots, and delete the positions that their consumers have stored.  Or invalidate the slots by raft_leave(cascade => true).")));
-	UnregisterSnapshot(snapshot);
-	table_close(table, AccessShareLock);
 }
 
 /*

@@ -68,6 +68,7 @@ runs_nodes(void)
 	return raft_preloaded && !IsBinaryUpgrade && !RecoveryInProgress();
 }
 
+/* Returns true if application_name begins with this prefix. */
 static bool
 application_is(const char *prefix)
 {
@@ -121,9 +122,6 @@ static bool
 has_failover_slot(void)
 {
 	RaftGroup  *group = raft_my_group();
-	Relation	table;
-	Snapshot	snapshot;
-	bool		found;
 
 	if (keeps_failover_slot(MyDatabaseId))
 		return true;
@@ -133,14 +131,8 @@ has_failover_slot(void)
 	 * have caught up.  On a follower, the table can be locked for as long as a Raft snapshot
 	 * takes.
 	 */
-	if (group == NULL || raft_group_role(group) != RAFT_LEADER)
-		return false;
-	table = raft_table_open(&raft_failover_slots_table, AccessShareLock);
-	snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(table)));
-	found = raft_table_last_row(table, NULL, 0, snapshot) != NULL;
-	UnregisterSnapshot(snapshot);
-	table_close(table, AccessShareLock);
-	return found;
+	return group != NULL && raft_group_role(group) == RAFT_LEADER &&
+		raft_table_has_rows(&raft_failover_slots_table);
 }
 
 bool
@@ -160,7 +152,7 @@ raft_may_see_positions(void)
 
 	return raft_is_replication_role() ||
 		(runs_nodes() && raft_replicates_database() && !raft_is_backup_tool() && !is_citus &&
-		 raft_sql_version() > 0);
+		 raft_has_version_1_1());
 }
 
 bool
@@ -330,9 +322,9 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 
 /*
  * Implements raft.server_lsn(), through which pg_walfile_name() and pg_walfile_name_offset() get
- * their argument.  For the current position, it returns this server's current LSN.  Nothing records
- * where the WAL was at other positions, and with a guess somebody might delete files that are still
- * needed.
+ * their argument.  For the current position, it returns this server's current LSN.  We do not know
+ * exactly where the WAL was at other positions, and with a guess somebody might delete files that
+ * are still needed.
  */
 Datum
 raft_sql_server_lsn(PG_FUNCTION_ARGS)

@@ -30,6 +30,7 @@
 #include "status/findings.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/result.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
@@ -228,14 +229,7 @@ normalize_locale(Datum name)
 static char *
 actual_collation_version(Oid database)
 {
-	LOCAL_FCINFO(call, 1);
-	Datum		version;
-
-	/* DirectFunctionCall1() would not accept a null result. */
-	InitFunctionCallInfoData(*call, NULL, 1, InvalidOid, NULL, NULL);
-	call->args[0] = (NullableDatum) {ObjectIdGetDatum(database), false};
-	version = pg_database_collation_actual_version(call);
-	return call->isnull ? NULL : TextDatumGetCString(version);
+	return raft_call_for_text(pg_database_collation_actual_version, ObjectIdGetDatum(database));
 }
 
 /* Adds the facts about the locale of the database with this row of pg_database. */

@@ -20,6 +20,7 @@
 #include "session/transaction_ids.h"
 #include "status/cluster.h"
 #include "util/execution.h"
+#include "util/result.h"
 #include "util/settings.h"
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
@@ -30,13 +31,7 @@ RAFT_SQL_FUNCTION(raft_sql_xact_status);
 static const char *
 local_status(uint64 xid)
 {
-	LOCAL_FCINFO(call, 1);
-	Datum		status;
-
-	InitFunctionCallInfoData(*call, NULL, 1, InvalidOid, NULL, NULL);
-	call->args[0] = (NullableDatum) {UInt64GetDatum(xid), false};
-	status = pg_xact_status(call);
-	return call->isnull ? NULL : TextDatumGetCString(status);
+	return raft_call_for_text(pg_xact_status, UInt64GetDatum(xid));
 }
 
 /* Returns true if a status, which may be NULL, is "aborted". */
@@ -140,8 +135,9 @@ may_be_of_other_database(uint64 id)
 		RaftGroup  *group = raft_group_find_unlocked(database);
 
 		/* If this server has led both groups all along, its pg_xact has answered for both. */
-		if (!raft_xids_are_unused(group) && !(is_ours && raft_first_reliable_xid(group) <= id &&
-											  raft_xids_is_of_this_term(group, id)))
+		if (!raft_xids_were_never_shown(group) &&
+			!(is_ours && raft_first_reliable_xid(group) <= id &&
+			  raft_xids_is_of_this_term(group, id)))
 			databases = lappend_oid(databases, database);
 	}
 	answers = raft_ask_databases(databases, claim_id, psprintf(UINT64_FORMAT, id), RAFT_STATUS_WORKERS,

@@ -83,7 +83,7 @@ struct RaftXids
 	pg_atomic_uint64 epochs;
 
 	/* 1 if the applier has seen no transaction that has asked for its id. */
-	pg_atomic_uint32 is_unused;
+	pg_atomic_uint32 were_never_shown;
 
 	/*
 	 * Copy of raft.applied.next_xid, which is beyond the transaction ids that earlier leaders have
@@ -104,7 +104,7 @@ shmem_init(void *memory)
 
 	pg_atomic_init_u64(&xids->term, 0);
 	pg_atomic_init_u64(&xids->epochs, 0);
-	pg_atomic_init_u32(&xids->is_unused, 0);
+	pg_atomic_init_u32(&xids->were_never_shown, 0);
 	pg_atomic_init_u64(&xids->floor, 0);
 	pg_atomic_init_u64(&xids->first, 0);
 	pg_atomic_init_u64(&xids->reserved, 0);
@@ -119,7 +119,7 @@ static void
 reset_xids(RaftGroup *group)
 {
 	pg_atomic_write_u64(&group->xids->term, 0);
-	pg_atomic_write_u32(&group->xids->is_unused, 0);
+	pg_atomic_write_u32(&group->xids->were_never_shown, 0);
 }
 
 const RaftGroupPart raft_xids_part = {
@@ -130,19 +130,19 @@ void
 raft_xids_load(RaftGroup *group, const RaftApplied *applied)
 {
 	pg_atomic_write_u64(&group->xids->epochs, applied->xid_epochs);
-	pg_atomic_write_u32(&group->xids->is_unused, applied->xids_complete == 0);
+	pg_atomic_write_u32(&group->xids->were_never_shown, applied->xids_complete == 0);
 }
 
 void
 raft_xids_note_use(void)
 {
-	pg_atomic_write_u32(&raft_group_require()->xids->is_unused, 0);
+	pg_atomic_write_u32(&raft_group_require()->xids->were_never_shown, 0);
 }
 
 bool
-raft_xids_are_unused(RaftGroup *group)
+raft_xids_were_never_shown(RaftGroup *group)
 {
-	return group != NULL && pg_atomic_read_u32(&group->xids->is_unused) != 0;
+	return group != NULL && pg_atomic_read_u32(&group->xids->were_never_shown) != 0;
 }
 
 bool

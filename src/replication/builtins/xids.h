@@ -25,7 +25,7 @@ extern void raft_xids_load(RaftGroup *group, const RaftApplied *applied);
 extern void raft_xids_note_use(void);
 
 /* Returns true if the group's applier has seen no such entry.  Returns false for NULL. */
-extern bool raft_xids_are_unused(RaftGroup *group);
+extern bool raft_xids_were_never_shown(RaftGroup *group);
 
 /*
  * Appends a RAFT_SEGMENT_NEXT_XID to the entry of the current transaction.  It holds the id that

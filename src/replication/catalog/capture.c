@@ -515,7 +515,7 @@ send_new_row(Output *output, const RaftChange *change)
 	HeapTuple	row = kept != NULL ? raft_acl_omit_kept(change, kept) : change->row;
 
 	/* The default tablespace may only stand in for one that this server does not have. */
-	if (change->stays_in_default && raft_sql_version() > 0)
+	if (change->stays_in_default && raft_has_version_1_1())
 	{
 		row = heap_copytuple(row);
 		RAFT_FORM(pg_class, row)->reltablespace = RAFT_SAME_TABLESPACE;

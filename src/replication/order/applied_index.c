@@ -23,6 +23,7 @@
 #include "server/group/group.h"
 #include "server/log/reader.h"
 #include "storage/lmgr.h"
+#include "util/result.h"
 #include "utils/builtins.h"
 #include "utils/snapmgr.h"
 
@@ -55,14 +56,10 @@ raft_applied_index_log_xid(bool has_written_rows)
 static bool
 has_committed(RaftIndex index, uint64 xid, bool *is_exact)
 {
-	LOCAL_FCINFO(call, 1);
-	Datum		status;
+	const char *status = raft_call_for_text(pg_xact_status, UInt64GetDatum(xid));
 
-	InitFunctionCallInfoData(*call, NULL, 1, InvalidOid, NULL, NULL);
-	call->args[0] = (NullableDatum) {UInt64GetDatum(xid), false};
-	status = pg_xact_status(call);
-	if (!call->isnull)
-		return strcmp(TextDatumGetCString(status), "committed") == 0;
+	if (status != NULL)
+		return strcmp(status, "committed") == 0;
 	if (is_exact == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

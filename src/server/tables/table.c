@@ -696,6 +696,18 @@ raft_table_lookup(Relation relation, ScanKey keys, int n_keys)
 }
 
 bool
+raft_table_has_rows(const RaftTable *table)
+{
+	Relation	relation = raft_table_open(table, AccessShareLock);
+	Snapshot	snapshot = RegisterSnapshot(GetCatalogSnapshot(RelationGetRelid(relation)));
+	bool		found = raft_table_last_row(relation, NULL, 0, snapshot) != NULL;
+
+	UnregisterSnapshot(snapshot);
+	table_close(relation, AccessShareLock);
+	return found;
+}
+
+bool
 raft_table_read_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, AccessShareLock);

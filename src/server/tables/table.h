@@ -168,6 +168,9 @@ extern HeapTuple raft_only_row(Relation relation, Snapshot snapshot);
  */
 extern HeapTuple raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot);
 
+/* Returns true if the table, which must have a primary key, has a committed row now. */
+extern bool raft_table_has_rows(const RaftTable *table);
+
 /*
  * Returns a copy of the row version at a remembered TID, or NULL if the snapshot sees none there.  The
  * TID may be invalid or outdated, so the result can be any row of the table.

@@ -217,6 +217,8 @@ must(
 	q{CREATE TYPE tag AS (i int);
 	  CREATE FUNCTION tag_of(int) RETURNS tag RETURN ROW(current_setting('app.convert', true)::int)::tag;
 	  CREATE CAST (int AS tag) WITH FUNCTION tag_of},
+	q{CREATE FUNCTION step(text, int) RETURNS text RETURN current_setting('app.aggregate', true);
+	  CREATE AGGREGATE gather(int) (SFUNC = step, STYPE = text)},
 	q{CREATE DOMAIN allowed AS text CHECK (coalesce(VALUE = current_setting('app.domain', true), false))},
 	q{CREATE TABLE guarded AS SELECT 'x' AS name},
 	'ALTER TABLE guarded ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY',
@@ -229,6 +231,8 @@ foreach (
 	[ 'in a policy',        'app.policy',   'x', '(SELECT name FROM public.guarded)' ],
 	[ 'in a cast',          'app.convert',  3,   '($1::public.tag).i' ],
 	[ 'in a domain',        'app.domain',   'x', q{'x'::text::public.allowed} ],
+	[ 'in an aggregate',    'app.aggregate', 'x', '(SELECT public.gather(1))' ],
+	[ 'by its own function', 'client_encoding', 'SQL_ASCII', 'pg_client_encoding()' ],
 	[ 'by SHOW',            'app.shown',    'x', 'public.shown()' ],
 	[   'from pg_settings', 'geqo_effort',
 		7,                  q{(SELECT setting FROM pg_settings WHERE name = 'geqo_effort')} ],

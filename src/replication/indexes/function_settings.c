@@ -142,6 +142,8 @@ static bool
 add_function(Oid function, void *scan)
 {
 	((SettingScan *) scan)->lists_settings |= function == F_PG_SHOW_ALL_SETTINGS;
+	if (function == F_PG_CLIENT_ENCODING)
+		add_argument(((SettingScan *) scan)->needs, "'client_encoding')");
 	if (function >= FirstNormalObjectId)
 		add_object(scan, ProcedureRelationId, function);
 	return false;
@@ -324,6 +326,16 @@ scan_function(SettingScan *scan, Oid function)
 
 	if (!HeapTupleIsValid(row))
 		return;
+	if (RAFT_FORM(pg_proc, row)->prokind == PROKIND_AGGREGATE)
+	{
+		foreach_ptr(FormData_pg_depend, used,
+					raft_catalog_dependencies(ProcedureRelationId, function, NULL))
+		{
+			if (used->refclassid == ProcedureRelationId)
+				(void) add_function(used->refobjid, scan);
+		}
+		return;
+	}
 	scan_column(scan, ProcedureRelationId, row, Anum_pg_proc_prosqlbody);
 	scan_column(scan, ProcedureRelationId, row, Anum_pg_proc_proargdefaults);
 	if ((value = raft_catalog_value(ProcedureRelationId, row, Anum_pg_proc_probin)) != 0)
@@ -390,7 +402,7 @@ scan_index(RaftIndexNeeds *needs, Oid index, const List *functions)
 
 		(void) add_function(function, &scan);
 		if (HeapTupleIsValid(row) && !heap_attisnull(row, Anum_pg_proc_proacl, NULL))
-			needs->guarded = list_append_unique_oid(needs->guarded, function);
+			needs->restricted = list_append_unique_oid(needs->restricted, function);
 	}
 	foreach_ptr(FormData_pg_depend, used,
 				raft_catalog_dependencies(RelationRelationId, index, NULL))
@@ -607,11 +619,11 @@ raft_index_settings_of_writer(const RaftIndexNeeds *needs)
 	StringInfoData out;
 
 	raft_index_settings_check(needs);
-	if (needs->guarded == NIL || !raft_has_version_1_1())
+	if (needs->restricted == NIL || !raft_has_version_1_1())
 		return settings;
 	initStringInfo(&out);
 	appendStringInfoString(&out, settings);
-	foreach_oid(function, needs->guarded)
+	foreach_oid(function, needs->restricted)
 	{
 		if (raft_function_aclcheck(function, GetUserId(), ACL_EXECUTE) == ACLCHECK_OK)
 			put_item(&out, "+", psprintf("%u", function));

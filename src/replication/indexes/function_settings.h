@@ -27,7 +27,7 @@ typedef struct RaftIndexNeeds
 	List	   *names;			/* names (String) of the settings that the functions read */
 	List	   *libraries;		/* file names (String) of the C libraries that they may call */
 	List	   *relations;		/* OIDs of the relations that they may read */
-	List	   *guarded;		/* OIDs of the functions that an index calls itself, and that not
+	List	   *restricted;		/* OIDs of the functions that an index calls itself, and that not
 								 * every role may execute */
 	bool		calls_functions;	/* true if an index may call a user's function */
 } RaftIndexNeeds;
@@ -54,7 +54,7 @@ extern void raft_index_settings_check(const RaftIndexNeeds *needs);
 
 /*
  * Checks and returns the settings for a row whose index entries the current user has just made.
- * They also say which of needs->guarded that user may execute.
+ * They also say which of needs->restricted that user may execute.
  */
 extern char *raft_index_settings_of_writer(const RaftIndexNeeds *needs);
 

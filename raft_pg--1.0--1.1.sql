@@ -59,6 +59,11 @@ CREATE FUNCTION raft.server_lsn(pg_lsn)
 COMMENT ON FUNCTION raft.server_lsn(pg_lsn)
     IS 'turns the current position into this server''s LSN, for pg_walfile_name()';
 
+CREATE FUNCTION raft.xid_age(xid)
+    RETURNS integer AS 'MODULE_PATHNAME', 'raft_sql_xid_age' LANGUAGE c
+    STRICT STABLE PARALLEL RESTRICTED;
+COMMENT ON FUNCTION raft.xid_age(xid) IS 'replaces age() of a transaction id';
+
 CREATE FUNCTION raft.copy_slot(source name, INOUT slot_name name, temporary boolean, plugin name,
                                OUT lsn pg_lsn)
     AS 'MODULE_PATHNAME', 'raft_sql_copy_slot' LANGUAGE c;
@@ -73,7 +78,7 @@ BEGIN
     FOR added, holder IN SELECT oid, grantee FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
         WHERE oid IN ('raft.require_room'::regproc, 'raft.require_leader'::regproc,
                       'raft.call_for_index'::regproc, 'raft.server_lsn'::regproc,
-                      'raft.copy_slot'::regproc)
+                      'raft.xid_age'::regproc, 'raft.copy_slot'::regproc)
             AND grantee NOT IN (0, proowner)
     LOOP
         EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION %s FROM %s', added, holder);
@@ -90,6 +95,7 @@ GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()
 GRANT EXECUTE ON FUNCTION raft.require_leader(anyelement, text) TO PUBLIC;    -- as pg_notify()
 GRANT EXECUTE ON FUNCTION raft.call_for_index(oid) TO PUBLIC;    -- SQL cannot call it
 GRANT EXECUTE ON FUNCTION raft.server_lsn(pg_lsn) TO PUBLIC;    -- as pg_walfile_name()
+GRANT EXECUTE ON FUNCTION raft.xid_age(xid) TO PUBLIC;    -- as age()
 GRANT EXECUTE ON FUNCTION raft.copy_slot TO PUBLIC;    -- it checks privileges itself
 
 -- pg_stats must not show what pg_read_all_data may not read (src/server/tables/grants.c).  The

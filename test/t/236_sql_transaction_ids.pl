@@ -180,9 +180,16 @@ like(as_clerk('d', 'SELECT xmin FROM outbox'), qr/^\d+$/, 'that follower still s
 
 my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
+my $mark = as_clerk('a', 'SELECT txid_current() % (1::bigint << 32)');
+as_clerk('a', q{INSERT INTO outbox (body) VALUES (NULL)});
 lead_on('d');
 is_beyond(
 	'transaction ids continue on a node that has only a snapshot, and is several epochs behind');
+is( as_clerk(
+		'd', "SELECT count(*) FROM outbox WHERE age(xmin) <= age('$mark'::xid)
+			AND xact = (SELECT max(xact) FROM outbox)"),
+	1,
+	'a loader that goes by age() misses no row on that node');
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");

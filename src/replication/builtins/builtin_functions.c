@@ -59,6 +59,7 @@ typedef enum Purpose
 	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
 	FOR_WAL_FILES = 32,			/* from SQL version 1.1 on; see raft_sql_server_lsn() */
 	FOR_NEW_SLOTS = 64,			/* from SQL version 1.1 on, at any wal_level */
+	FOR_AGE = FOR_NEW_SLOTS,	/* from SQL version 1.1 on; see raft_sql_xid_age() */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_STATUS = FOR_STANDBY,	/* always, since pg_xact is wrong after any failover */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
@@ -83,6 +84,7 @@ static const struct
 	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS | FOR_STATUS, F_PG_XACT_STATUS, "xact_status"},
 	{FOR_XIDS | FOR_STATUS, F_TXID_STATUS, "xact_status"},
+	{FOR_AGE, F_AGE_XID, "xid_age"},
 	{FOR_LEADER, F_PG_NOTIFY, "require_leader"},
 	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
 	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},
@@ -191,7 +193,7 @@ set_support(int purposes)
 		RAFT_FORM(pg_proc, row)->prosupport = support;
 
 		/*
-		 * simplify_function() evaluates an immutable function of constants without asking us.  This
+		 * simplify_function() evaluates an immutable function of constants without asking us. This
 		 * column is replicated, but follows from the SQL version, on which all nodes agree.
 		 */
 		if (replacements[i].purpose == FOR_WAL_FILES)
@@ -334,6 +336,23 @@ require_leader(const FuncExpr *call, Expr *result)
 }
 
 /*
+ * Gives the call of a replacement the arguments that the original does not have.  The short forms
+ * of pg_copy_logical_replication_slot() get nulls, which the strict replacements cannot take.
+ * These get false for "flush" and "failover", which are new in PostgreSQL 17.
+ */
+static void
+add_missing_arguments(FuncExpr *call)
+{
+	Oid		   *types;
+	int			n;
+
+	(void) get_func_signature(call->funcid, &types, &n);
+	for (int i = list_length(call->args); i < n; i++)
+		call->args = lappend(call->args, func_strict(call->funcid) ? makeBoolConst(false, false) :
+							 (Node *) makeNullConst(types[i], -1, InvalidOid));
+}
+
+/*
  * The planner support function of the built-in functions in replacements[].  It answers
  * SupportRequestSimplify with a call of our replacement for the built-in function, and any other
  * request with NULL.  The result of a function for transaction ids is relabeled as the original's
@@ -371,18 +390,7 @@ raft_sql_builtin_support(PG_FUNCTION_ARGS)
 			PG_RETURN_POINTER(call);
 		}
 		call->funcid = find_function(replacements[i].name);
-		while (strcmp(replacements[i].name, "copy_slot") == 0 &&
-			   list_length(call->args) < get_func_nargs(call->funcid))
-			call->args = lappend(call->args,
-								 makeNullConst(list_length(call->args) == 2 ? BOOLOID : NAMEOID,
-											   -1, InvalidOid));
-		if (list_length(call->args) < get_func_nargs(call->funcid))
-
-			/*
-			 * Before PostgreSQL 17, the originals do not have the arguments "flush" and
-			 * "failover".
-			 */
-			call->args = lappend(call->args, makeBoolConst(false, false));
+		add_missing_arguments(call);
 		if (replacements[i].builtin == F_PG_STAT_GET_WAL_SENDERS && request->root != NULL)
 			rename_standbys(request->root->parse);
 		if ((purpose & FOR_XIDS) == 0)

@@ -15,13 +15,16 @@ COMMENT ON FUNCTION raft.require_leader(anyelement, text)
     IS 'returns the result of a function that a standby refuses, unless this node is a follower';
 
 ALTER TABLE raft.applied
-    ADD COLUMN xid_horizon bigint, ADD COLUMN xids_complete bigint, ADD COLUMN recent_xids bytea;
+    ADD COLUMN xid_horizon bigint, ADD COLUMN xids_complete bigint, ADD COLUMN recent_xids bytea,
+    ADD COLUMN roles_index bigint;
 COMMENT ON COLUMN raft.applied.xid_horizon
     IS 'all transactions of the group below this id have ended, or are prepared';
 COMMENT ON COLUMN raft.applied.xids_complete
     IS 'from this id on, unless it is 0, this node has recorded all commits';
 COMMENT ON COLUMN raft.applied.recent_xids
     IS 'the first id and the bits of the newest bitmap, which is not in raft.committed_xids yet';
+COMMENT ON COLUMN raft.applied.roles_index
+    IS 'no later entry that is applied has changed the roles; 0 or null if that is unknown';
 ALTER TABLE raft.in_doubt ADD COLUMN xid bytea;
 ALTER TABLE raft.in_doubt ALTER xid SET STORAGE MAIN;    -- it is read without a snapshot
 COMMENT ON COLUMN raft.in_doubt.xid IS 'its transaction ids, in part 0';
@@ -45,7 +48,8 @@ SELECT raft.hide_own_tables();
 
 DO $$ BEGIN
     EXECUTE pg_catalog.format('COMMENT ON COLUMN raft.log.kind IS %L', pg_catalog.replace(
-        pg_catalog.col_description(attrelid, attnum), 'verify, ', 'verify, xid (transaction ids), '))
+        pg_catalog.col_description(attrelid, attnum), 'verify, ',
+        'verify, xid (transaction ids), await_roles (of another database), '))
         FROM pg_catalog.pg_attribute WHERE attrelid = 'raft.log'::regclass AND attname = 'kind';
 END $$;
 

@@ -39,9 +39,17 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_PADDING = 18,	/* has no effect, but gives logical decoding more LSNs for the next
 								 * transaction's changes */
 	RAFT_ENTRY_MESSAGE = 19,	/* a message for logical decoding that is not transactional */
-	RAFT_ENTRY_XID = 20			/* reserves transaction ids, or says which have ended */
+	RAFT_ENTRY_XID = 20,		/* reserves transaction ids, or says which have ended */
+	RAFT_ENTRY_AWAIT_ROLES = 21 /* later commands wait for a change of roles in another log */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_XID	/* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_AWAIT_ROLES	/* highest known to this version */
+
+/* Returns true for a command of raft_propose(), which goes to the apply function. */
+static inline bool
+raft_is_command_kind(uint8_t kind)
+{
+	return kind == RAFT_ENTRY_COMMAND || kind == RAFT_ENTRY_REQUEST;
+}
 
 static inline bool
 raft_is_transaction(uint8_t kind)

@@ -47,7 +47,8 @@ raft_entry_kind_name(uint8_t kind)
 		[RAFT_ENTRY_FAILOVER_SLOT] = "failover-slot",
 		[RAFT_ENTRY_PADDING] = "padding",
 		[RAFT_ENTRY_MESSAGE] = "message",
-		[RAFT_ENTRY_XID] = "xid"
+		[RAFT_ENTRY_XID] = "xid",
+		[RAFT_ENTRY_AWAIT_ROLES] = "await_roles"
 	};
 
 	return kind <= RAFT_ENTRY_KIND_MAX ? names[kind] : NULL;

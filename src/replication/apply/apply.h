@@ -126,7 +126,7 @@ typedef struct RaftBatchEntry
 static inline bool
 raft_is_command(const RaftEntry *entry)
 {
-	return entry->kind == RAFT_ENTRY_COMMAND || entry->kind == RAFT_ENTRY_REQUEST;
+	return raft_is_command_kind(entry->kind);
 }
 
 /*

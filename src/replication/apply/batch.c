@@ -33,8 +33,10 @@
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
+#include "replication/roles/other_logs.h"
 #include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
+#include "server/tables/table.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -218,6 +220,17 @@ raft_batch_set_function(RaftApplyState *state, char *function)
 }
 
 void
+raft_applier_store(RaftIndex stored, RaftApplied *applied)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	applied->roles_index = raft_other_logs_last_change();
+	raft_applied_store(stored, applied);
+	if (group != NULL)
+		raft_group_set_is_updated(group, raft_has_version_1_1());
+}
+
+void
 raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 {
 	const RaftEntry *last = &run->batch->entries[n - 1].entry;
@@ -233,7 +246,7 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 		raft_xids_follow(run->next_xid);
 	raft_note_session_commits(&run->xids, stored + 1, run->batch->first - 1);
 	run->applied.seen = &run->xids;
-	raft_applied_store(stored, &run->applied);
+	raft_applier_store(stored, &run->applied);
 	if (run->origin.size > 0)
 	{
 		raft_assert(n == 1);

@@ -17,6 +17,8 @@
 #include "replication/apply/pause.h"
 #include "replication/index_workers/index_workers.h"
 #include "replication/roles/cross_group.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/records.h"
 #include "server/group/workers.h"
 #include "server/instance/database_label.h"
 #include "server/log/reader.h"
@@ -118,7 +120,7 @@ pause_for_checksums(RaftGroup *group, RaftIndex index, const RaftBatchEntry *ite
 static void
 execute_prepared(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	raft_cross_group_apply(&item->entry);
+	raft_cross_group_apply(&item->entry, index);
 	run->has_defined = true;
 }
 
@@ -130,6 +132,13 @@ static void
 execute_padding(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	run->events = RAFT_EVENTS_PADDING;
+}
+
+/* Applies a RAFT_ENTRY_AWAIT_ROLES, whose data is a RAFT_RECORD_LOG_INDEX. */
+static void
+execute_await_roles(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	raft_other_logs_await(raft_records_decode((const char *) item->entry.data, item->entry.size));
 }
 
 static void
@@ -157,6 +166,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_RELEASE, NULL, raft_chunks_track, NULL},
 	{RAFT_ENTRY_PADDING, NULL, execute_padding, NULL},
 	{RAFT_ENTRY_XID, NULL, raft_xid_entry_execute, NULL},
+	{RAFT_ENTRY_AWAIT_ROLES, NULL, execute_await_roles, NULL},
 	{RAFT_ENTRY_SKIP, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, NULL, execute_add_table, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, NULL, execute_remove_table, NULL},

@@ -102,6 +102,9 @@ extern RaftFailoverSlotHooks raft_failover_slot_hooks;
 /* Raises ERROR XX001 (data_corrupted) for the log entry at "index", with this detail message. */
 pg_noreturn extern void raft_report_damaged_entry(RaftIndex index, const char *detail);
 
+/* Calls raft_applied_store(), with the last change of roles, and publishes the SQL version. */
+extern void raft_applier_store(RaftIndex stored, RaftApplied *applied);
+
 /*
  * Updates raft.applied to say that the first n entries of run->batch are applied, and, if
  * run->next_xid is set, lets this node's xid counter follow the leader's (raft_xids_follow()).

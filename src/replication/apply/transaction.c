@@ -202,7 +202,7 @@ raft_segments_apply(RaftBatchRun *run, RaftSegments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_ROLES:
 			case RAFT_SEGMENT_PLACEHOLDER_ROLES:
-				raft_roles_apply(raft_records_decode(segment.data, segment.size));
+				raft_roles_apply(raft_records_decode(segment.data, segment.size), index);
 				break;
 			case RAFT_SEGMENT_INDEX_SETTINGS:
 				raft_creators_apply(segment.data, segment.size);

@@ -573,7 +573,7 @@ raft_catalog_apply_step(RaftCatalogApply **state, const RaftSegment *step, bool 
 		if (*state != NULL)		/* the first segment has no rows */
 			(*state)->is_early = is_early;
 		if (segment.type == RAFT_SEGMENT_PLACEHOLDER_ROLES)
-			raft_roles_apply(raft_records_decode(segment.data, segment.size));
+			raft_roles_apply(raft_records_decode(segment.data, segment.size), 0);
 		else
 			raft_catalog_apply(state, segment.data, segment.size);
 	}

@@ -85,8 +85,7 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 void
 raft_commit_encode_roles_index(RaftGroup *group, StringInfo out)
 {
-	List	   *records = raft_other_logs_describe_change(group);
-	StringInfo	data = records == NIL ? NULL : raft_records_encode(records);
+	StringInfo	data = raft_other_logs_name_change(group);
 
 	if (data != NULL)
 		raft_segment_append(out, RAFT_SEGMENT_PLACEHOLDER_ROLES, data->data, data->len);

@@ -495,7 +495,7 @@ apply_records(const Applying *applying, const List *records)
 }
 
 void
-raft_roles_apply(const List *records)
+raft_roles_apply(const List *records, RaftIndex index)
 {
 	Applying	applying = begin_applying(records, false);
 
@@ -503,7 +503,7 @@ raft_roles_apply(const List *records)
 	if (!applying.governs)
 		return;
 	raft_roles_database_confirm();
-	raft_other_logs_note_change(raft_group_ready(raft_group_find_unlocked(MyDatabaseId)));
+	raft_other_logs_note_change(index != 0 ? index : raft_group_ready(raft_group_require()));
 }
 
 void

@@ -151,6 +151,6 @@ extern bool raft_cross_group_exist(void);
 extern void raft_cross_group_publish(RaftGroup *group);
 
 /* Applies an entry of kind RAFT_ENTRY_PREPARE or RAFT_ENTRY_FINISH. */
-extern void raft_cross_group_apply(const RaftEntry *entry);
+extern void raft_cross_group_apply(const RaftEntry *entry, RaftIndex index);
 
 #endif							/* RAFT_ROLES_CROSS_GROUP_H */

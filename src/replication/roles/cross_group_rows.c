@@ -315,7 +315,7 @@ apply_prepare(Relation table, const char *id, StringInfo in, RaftTerm term)
  * nothing if there is no such row, since several processes may have proposed the outcome.
  */
 static void
-apply_finish(Relation table, const char *id, RaftFinishKind kind)
+apply_finish(Relation table, const char *id, RaftFinishKind kind, RaftIndex index)
 {
 	Datum		values[N_COLUMNS];
 	HeapTuple	row = find_row(table, id, values);
@@ -329,12 +329,12 @@ apply_finish(Relation table, const char *id, RaftFinishKind kind)
 		return;
 	}
 	raft_assert(kind == RAFT_FINISH_COMMITTED || kind == RAFT_FINISH_ABORTED);
-	raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL);
+	raft_roles_apply(kind == RAFT_FINISH_COMMITTED ? records_of(values) : NIL, index);
 	raft_table_delete(table, &row->t_self);
 }
 
 void
-raft_cross_group_apply(const RaftEntry *entry)
+raft_cross_group_apply(const RaftEntry *entry, RaftIndex index)
 {
 	StringInfoData in = {.data = (char *) unconstify(uint8 *, entry->data),.len = entry->size};
 	const char *id = pq_getmsgbytes(&in, UUID_LEN);
@@ -345,7 +345,7 @@ raft_cross_group_apply(const RaftEntry *entry)
 	if (entry->kind == RAFT_ENTRY_PREPARE)
 		apply_prepare(table, id, &in, entry->term);
 	else
-		apply_finish(table, id, (RaftFinishKind) pq_getmsgbyte(&in));
+		apply_finish(table, id, (RaftFinishKind) pq_getmsgbyte(&in), index);
 	PopActiveSnapshot();
 	table_close(table, NoLock);
 }

@@ -8,7 +8,8 @@
  *
  * No other group may be ahead of the governing one.  So whatever it sends with the key of a role
  * has the governing group's log index, and the receiver waits until it has applied that much.  So
- * has the first transaction after a change of roles, whose rows a REVOKE may have been meant to hide.
+ * has the first transaction or command after a change of roles, whose rows a REVOKE may have been
+ * meant to hide.
  *
  * The governing group may be ahead of the others, since it can install a Raft snapshot, and since a
  * dropped database never catches up.  A role that it drops may then still own objects here, or an
@@ -72,27 +73,38 @@ awaited_by(Oid database)
 	return governing == database || !OidIsValid(governing) ? NULL : raft_group_find(governing);
 }
 
-/*
- * Appends a record with the log index of the group that governs the roles, but at most "limit".  We
- * take the committed index, since a transaction becomes visible a moment before the group's visible
- * index says so.
- */
-static List *
-describe_index(List *records, Oid database, RaftIndex limit)
+/* Returns a record that says that this index of the group's log must be applied first. */
+static RaftRecord *
+describe_index(const RaftGroup *group, RaftIndex index)
 {
-	RaftGroup  *group = awaited_by(database);
-	RaftIndex	index = group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
+	return raft_record_make(RAFT_RECORD_LOG_INDEX, raft_group_id_text(group->group_id),
+							psprintf(UINT64_FORMAT, (uint64) index));
+}
 
-	if (index == 0)
-		return records;
-	return lappend(records, raft_record_make(RAFT_RECORD_LOG_INDEX, raft_group_id_text(group->group_id),
-											 psprintf(UINT64_FORMAT, (uint64) Min(index, limit))));
+/*
+ * Returns the group's committed index, or 0 without a group.  Its visible index is not enough,
+ * since a transaction becomes visible a moment before that says so.
+ */
+static RaftIndex
+committed_index(RaftGroup *group)
+{
+	return group == NULL ? 0 : Max(raft_group_ready(group), raft_group_visible(group));
 }
 
 List *
 raft_other_logs_describe(List *records, Oid database)
 {
-	return describe_index(records, database, PG_UINT64_MAX);
+	RaftGroup  *group = awaited_by(database);
+	RaftIndex	index = committed_index(group);
+
+	return index == 0 ? records : lappend(records, describe_index(group, index));
+}
+
+RaftIndex
+raft_other_logs_last_change(void)
+{
+	return raft_shared->roles_database != MyDatabaseId ? 0 :
+		pg_atomic_read_u64(&raft_shared->roles_index);
 }
 
 void
@@ -102,15 +114,40 @@ raft_other_logs_note_change(RaftIndex index)
 		pg_atomic_write_u64(&raft_shared->roles_index, index);
 }
 
-List *
-raft_other_logs_describe_change(RaftGroup *group)
+void
+raft_other_logs_load(const RaftApplied *applied, RaftIndex stored)
 {
-	RaftIndex	index = pg_atomic_read_u64(&raft_shared->roles_index);
+	RaftIndex	noted = raft_other_logs_last_change();
 
-	if (index == 0 || index == raft_group_roles_index(group))
-		return NIL;
-	named_index = index;
-	return describe_index(NIL, MyDatabaseId, index);
+	/*
+	 * Sessions note their changes only in shared memory, which a crash may have cleared.  That may
+	 * also have an index of the log from before raft_recover() or raft_leave().
+	 */
+	if (applied->roles_index == 0 || (noted == 0 && applied->index != stored))
+		raft_other_logs_note_change(applied->index);
+	else if (noted < applied->roles_index || noted > committed_index(raft_group_find(MyDatabaseId)))
+		raft_other_logs_note_change(noted == 0 ? applied->roles_index : applied->index);
+}
+
+StringInfo
+raft_other_logs_describe_change(RaftIndex known, RaftIndex *change)
+{
+	Oid			governing = raft_shared->roles_database;
+	RaftIndex	index = pg_atomic_read_u64(&raft_shared->roles_index);
+	RaftGroup  *group;
+
+	if (index == 0 || index == known || governing == MyDatabaseId ||
+		committed_index(group = raft_group_find(governing)) == 0)
+		return NULL;
+	*change = index;
+	index = Min(index, committed_index(group));
+	return raft_records_encode(list_make1(describe_index(group, index)));
+}
+
+StringInfo
+raft_other_logs_name_change(RaftGroup *group)
+{
+	return raft_other_logs_describe_change(raft_group_roles_index(group), &named_index);
 }
 
 void

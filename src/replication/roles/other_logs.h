@@ -10,8 +10,10 @@
 
 #include "raft_pg.h"
 
+#include "lib/stringinfo.h"
 #include "nodes/pg_list.h"
 #include "server/group/group.h"
+#include "server/tables/applied.h"
 
 /*
  * Appends to "records", which are meant for the group of "database", a RAFT_RECORD_LOG_INDEX if
@@ -26,10 +28,22 @@ extern List *raft_other_logs_describe(List *records, Oid database);
 extern void raft_other_logs_note_change(RaftIndex index);
 
 /*
- * Returns a list with a RAFT_RECORD_LOG_INDEX for the last such change, or NIL if an entry of this
- * database's group has that already.  The caller must put it into the current transaction's entry.
+ * Returns the last such index, for raft.applied; 0 unless this database's group governs the roles.
  */
-extern List *raft_other_logs_describe_change(RaftGroup *group);
+extern RaftIndex raft_other_logs_last_change(void);
+
+/* Notes the last change by a row of raft.applied, which had the index "stored" in the table. */
+extern void raft_other_logs_load(const RaftApplied *applied, RaftIndex stored);
+
+/*
+ * Returns an encoded RAFT_RECORD_LOG_INDEX for the last such change in another group's log, and
+ * stores its index in *change.  Returns NULL if there is none, or if its index is "known".  Needs
+ * no transaction.
+ */
+extern StringInfo raft_other_logs_describe_change(RaftIndex known, RaftIndex *change);
+
+/* Does that for the current transaction's entry, unless a committed one has the record already. */
+extern StringInfo raft_other_logs_name_change(RaftGroup *group);
 
 /* Call this when a transaction ends, with the group that has committed its entry, or else NULL. */
 extern void raft_other_logs_end(RaftGroup *committed_in);

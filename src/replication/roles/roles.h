@@ -105,9 +105,9 @@ extern List *raft_roles_comparable(Snapshot snapshot);
  * Applies the role and database descriptions (RaftRecord) of a log entry to this server's roles and
  * to this database.  A conflict with this server's own roles causes at most a warning.  If the
  * group of another database replicates this server's roles, no role is altered, renamed or dropped;
- * only missing ones are created, without LOGIN.
+ * only missing ones are created, without LOGIN.  "index" is the entry's, or 0 if it is not known.
  */
-extern void raft_roles_apply(const List *records);
+extern void raft_roles_apply(const List *records, RaftIndex index);
 
 /*
  * Applies the role and database descriptions (RaftRecord) of a Raft snapshot: creates or updates

@@ -42,7 +42,8 @@ enum
 	APPLIED_OLDEST_CHUNK,
 	APPLIED_XID_HORIZON,
 	APPLIED_XIDS_COMPLETE,
-	APPLIED_RECENT_XIDS
+	APPLIED_RECENT_XIDS,
+	APPLIED_ROLES_INDEX
 };
 
 /*
@@ -109,6 +110,7 @@ raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 	applied->xid_horizon = added_number(values, nulls, APPLIED_XID_HORIZON);
 	applied->xids_complete = added_number(values, nulls, APPLIED_XIDS_COMPLETE);
 	applied->recent_xids = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
+	applied->roles_index = added_number(values, nulls, APPLIED_ROLES_INDEX);
 	applied->seen = NULL;
 	table_close(relation, AccessShareLock);
 }
@@ -195,6 +197,8 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 		values[APPLIED_NEXT_XID] = UInt64GetDatum(applied->next_xid);
 	if (applied->xid_epochs > DatumGetUInt64(values[APPLIED_XID_EPOCHS]))
 		values[APPLIED_XID_EPOCHS] = UInt64GetDatum(applied->xid_epochs);
+	values[APPLIED_ROLES_INDEX] = UInt64GetDatum(applied->roles_index);
+	nulls[APPLIED_ROLES_INDEX] = false;
 	nulls[APPLIED_FUNCTION] = applied->function == NULL;
 	if (applied->function != NULL)
 		values[APPLIED_FUNCTION] = CStringGetTextDatum(applied->function);

@@ -42,6 +42,8 @@ typedef struct RaftApplied
 								 * so that they exceed next_xid */
 	RaftIndex	oldest_chunk;	/* index of the oldest chunk that entries not yet applied may still
 								 * need; 0 = none */
+	RaftIndex	roles_index;	/* no entry between this one and "index" has changed the roles; 0 =
+								 * unknown */
 
 	/* These are only read.  To change them, raft_applied_store() goes by "seen". */
 	uint64		xid_horizon;	/* all transactions below this id have ended, or are prepared */

@@ -74,7 +74,8 @@ const RaftTable raft_applied_table = {"applied", RAFT_DELETE_NOBODY, COLUMNS(
 	{"oldest_chunk", INT8OID, RAFT_NOT_NULL},
 	{"xid_horizon", INT8OID, RAFT_ADDED},
 	{"xids_complete", INT8OID, RAFT_ADDED},
-	{"recent_xids", BYTEAOID, RAFT_ADDED}
+	{"recent_xids", BYTEAOID, RAFT_ADDED},
+	{"roles_index", INT8OID, RAFT_ADDED}
 )};
 
 const RaftTable raft_committed_xids_table = {"committed_xids", RAFT_DELETE_NOBODY, COLUMNS(

@@ -8,11 +8,15 @@
  * function, and a position grows faster than the WAL.  So we remember where the WAL was when
  * positions were shown, and keep the shifted LSN below those that it has not reached.
  *
+ * A logical slot can outlast its server's leadership, or be on a follower.  So its LSN must also
+ * stay below the positions that another server, or this one before its start, may have shown.
+ *
  *-------------------------------------------------------------------------
  */
 #include "standby/standby.h"
 
 #include "access/xlog.h"
+#include "session/termination.h"
 #include "storage/spin.h"
 
 /* The number of positions that a group remembers. */
@@ -21,12 +25,15 @@
 typedef struct Shown
 {
 	XLogRecPtr	position;
+	XLogRecPtr	lowest;			/* the lowest position since the last that any server may have
+								 * shown */
 	XLogRecPtr	lsn;			/* the start of the last WAL record at that time */
 } Shown;
 
 struct RaftShownPositions
 {
 	slock_t		mutex;
+	RaftTerm	term;			/* in which this node led at the last position, or 0 */
 	int			n;
 	Shown		shown[N_SHOWN]; /* in ascending order */
 };
@@ -57,49 +64,88 @@ const RaftGroupPart raft_shown_positions_part = {
 	.reset = reset_positions
 };
 
-void
-raft_position_note_shown(XLogRecPtr position)
+/*
+ * Merges two neighbors in a full list: the lower position with the higher LSN is safe for both.  We
+ * choose those that are closest for their age, so that an LSN's error stays in proportion to its
+ * lag.
+ */
+static void
+merge_closest(RaftShownPositions *list, XLogRecPtr now)
 {
-	RaftGroup  *group = raft_my_group();
-	RaftShownPositions *list;
-	XLogRecPtr	lsn;
+	Shown	   *shown = list->shown;
+	int			best = 0;
+	double		least = 1;
 
-	if (group == NULL)
-		return;
-	list = group->shown_positions;
-	lsn = GetLastImportantRecPtr();
-	SpinLockAcquire(&list->mutex);
-	if (list->n == 0 || list->shown[list->n - 1].position < position)
+	for (int i = 0; i + 2 < list->n; i++)
 	{
-		/* Merge the two oldest.  The lower position with the higher LSN is safe for both. */
-		if (list->n == N_SHOWN)
-		{
-			list->shown[1].position = list->shown[0].position;
-			memmove(list->shown, list->shown + 1, --list->n * sizeof(Shown));
-		}
-		list->shown[list->n++] = (Shown) {position, lsn};
+		double		error = (double) (shown[i + 2].position - shown[i].position) /
+			(now - shown[i].position);
+
+		best = error < least ? i : best;
+		least = Min(least, error);
 	}
-	else
+	shown[best].lsn = shown[best + 1].lsn;
+	list->n--;
+	memmove(shown + best + 1, shown + best + 2, (list->n - best - 1) * sizeof(Shown));
+}
+
+/*
+ * Adds the current position to the list, as far as a follower has applied it, and returns it.  If
+ * it is there already, "is_shown" makes us note the current LSN for it.
+ */
+static XLogRecPtr
+note_position(RaftGroup *group, bool is_shown)
+{
+	RaftShownPositions *list = group->shown_positions;
+	RaftTerm	term = raft_leading_term(MyDatabaseId);
+	XLogRecPtr	position = term != 0 ? raft_current_position() :
+		raft_position_of(raft_group_visible(group));
+	XLogRecPtr	lsn = GetLastImportantRecPtr();
+	XLogRecPtr	last;
+
+	SpinLockAcquire(&list->mutex);
+	last = list->n == 0 ? raft_position_of(0) : list->shown[list->n - 1].position;
+	if (last < position)
+	{
+		bool		has_led = list->n > 0 && term != 0 && term == list->term;
+
+		if (list->n == N_SHOWN)
+			merge_closest(list, position);
+		list->shown[list->n++] = (Shown) {position, has_led ? position : last + 1, lsn};
+		list->term = term;
+	}
+	else if (is_shown && list->n > 0)
 		list->shown[list->n - 1].lsn = Max(list->shown[list->n - 1].lsn, lsn);
 	SpinLockRelease(&list->mutex);
+	return position;
 }
 
 XLogRecPtr
-raft_shift_lsn(XLogRecPtr lsn)
+raft_show_position(void)
+{
+	XLogRecPtr	position = raft_current_position();
+
+	return raft_my_group() == NULL ? position : Max(position, note_position(raft_my_group(), true));
+}
+
+XLogRecPtr
+raft_shift_lsn(XLogRecPtr lsn, bool is_logical)
 {
 	RaftGroup  *group = raft_my_group();
+	XLogRecPtr	position = group != NULL && is_logical ? note_position(group, false) :
+		raft_current_position();
 	XLogRecPtr	end = GetXLogWriteRecPtr();
-	XLogRecPtr	shifted = raft_current_position() - (end - Min(lsn, end));
+	XLogRecPtr	shifted = position - (end - Min(lsn, end));
 	RaftShownPositions *list;
 
 	if (group == NULL)
 		return shifted;
 	list = group->shown_positions;
 	SpinLockAcquire(&list->mutex);
-	for (int i = 0; i < list->n; i++)
+	for (const Shown *shown = list->shown; shown < list->shown + list->n; shown++)
 	{
-		if (lsn <= list->shown[i].lsn)
-			shifted = Min(shifted, list->shown[i].position - 1);
+		if (lsn <= shown->lsn)
+			shifted = Min(shifted, (is_logical ? shown->lowest : shown->position) - 1);
 	}
 	SpinLockRelease(&list->mutex);
 	return shifted;

@@ -314,8 +314,7 @@ raft_sql_current_wal_lsn(PG_FUNCTION_ARGS)
 		warn_of_positions();
 		return original(fcinfo);
 	}
-	shown_position = raft_current_position();
-	raft_position_note_shown(shown_position);
+	shown_position = raft_show_position();
 	hidden_lsn = DatumGetLSN(original(fcinfo));
 	PG_RETURN_LSN(shown_position);
 }

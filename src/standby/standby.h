@@ -55,11 +55,13 @@ extern XLogRecPtr raft_current_position(void);
 /* Describes the part of a group's shared memory that the next two functions use. */
 extern const RaftGroupPart raft_shown_positions_part;
 
-/* Records that pg_current_wal_lsn() returns this position. */
-extern void raft_position_note_shown(XLogRecPtr position);
+/* Returns raft_current_position(), for a client that may wait for a slot or standby to reach it. */
+extern XLogRecPtr raft_show_position(void);
 
-/* Returns an LSN of this server's WAL in a form that can be compared with such positions. */
-extern XLogRecPtr raft_shift_lsn(XLogRecPtr lsn);
+/*
+ * Returns the LSN of a physical or logical slot or WAL sender, to be compared with such positions.
+ */
+extern XLogRecPtr raft_shift_lsn(XLogRecPtr lsn, bool is_logical);
 
 /*
  * Returns true if raft_pg.replication_roles covers the session's role, and this database has a

@@ -45,16 +45,16 @@ adapt_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 	{
 		Row			row = {0};
 		PGPROC	   *sender;
+		Oid			database;
 		bool		has_positions;
 		bool		is_hidden;
 
 		slot_getallattrs(slot);
 		has_positions = !slot->tts_isnull[SENT_LSN] &&
 			!raft_is_server_lsn(DatumGetLSN(slot->tts_values[SENT_LSN]));
-		is_hidden = has_positions &&
-			(!sees_positions ||
-			 (sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]))) == NULL ||
-			 sender->databaseId != MyDatabaseId);
+		sender = BackendPidGetProc(DatumGetInt32(slot->tts_values[0]));
+		database = sender != NULL ? sender->databaseId : InvalidOid;
+		is_hidden = has_positions && (!sees_positions || database != MyDatabaseId);
 		for (int i = 0; i < result->setDesc->natts; i++)
 		{
 			Datum		value = slot->tts_values[i];
@@ -62,7 +62,7 @@ adapt_lsns(FunctionCallInfo fcinfo, bool sees_positions)
 				TupleDescAttr(result->setDesc, i)->atttypid == PG_LSNOID;
 
 			if (is_lsn && sees_positions && raft_is_server_lsn(DatumGetLSN(value)))
-				value = LSNGetDatum(raft_shift_lsn(DatumGetLSN(value)));
+				value = LSNGetDatum(raft_shift_lsn(DatumGetLSN(value), OidIsValid(database)));
 			add(&row, value, slot->tts_isnull[i] || (is_lsn && is_hidden));
 		}
 		put_row(fcinfo, &row);

@@ -187,6 +187,27 @@ is($admin->value("SELECT greatest(restart_lsn, confirmed_flush_lsn) >= '$mark' $
 cdc($leader)->run(q{SELECT count(*) FROM pg_logical_slot_get_changes('own', NULL, NULL)});
 is($admin->value("SELECT confirmed_flush_lsn >= '$mark' $own"),
 	't', "a server's slot passes that mark once it has been read");
+
+my $early = $admin->value($current);
+$admin->run(('SELECT pg_current_xact_id()', $current) x 100);
+cdc($leader)->run(q{SELECT count(*) FROM pg_logical_slot_get_changes('own', NULL, NULL)});
+$admin->run(('SELECT pg_current_xact_id()', $current) x 40);
+is($admin->value("SELECT confirmed_flush_lsn >= '$early' $own"),
+	't', "a server's slot passes an old mark although positions are shown all the time");
+
+cdc($first)->run(q{SELECT pg_create_logical_replication_slot('near', 'test_decoding')});
+$admin->run('SELECT pg_current_xact_id()');
+my $passed = "SELECT confirmed_flush_lsn >= '@{[$admin->value($current)]}'
+	FROM pg_replication_slots WHERE slot_name = 'near'";
+$admin->run(('SELECT pg_current_xact_id()') x 20);
+$cluster->catch_up;
+is($cluster->value($first, $passed),
+	'f', "a follower's unread slot does not pass the leader's mark");
+$cluster->execute($first, 'CHECKPOINT');    # a slot is read only as far as the WAL is flushed
+cdc($first)->run(q{SELECT count(*) FROM pg_logical_slot_get_changes('near', NULL, NULL)});
+is($cluster->value($first, $passed),
+	't', "a follower's slot passes that mark once it has been read");
+drop($first, 'near');
 like(consumer($leader)->start('own', $end),
 	qr/^22023/, "a server's slot refuses to stream from a position");
 like(consumer($leader)->start('own', 'FF/0'),

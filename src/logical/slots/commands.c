@@ -155,7 +155,7 @@ identify_system(Node *command)
 		return false;
 	memcpy(&system, group->group_id, sizeof(system));
 	StartTransactionCommand();
-	position = raft_sees_positions() ? raft_current_position() : GetFlushRecPtr(NULL);
+	position = raft_sees_positions() ? raft_show_position() : GetFlushRecPtr(NULL);
 	send_row((Column[]) {
 		{"systemid", TEXTOID, psprintf(UINT64_FORMAT, pg_ntoh64(system) >> 1)},
 		{"timeline", RAFT_TIMELINE_TYPE, psprintf(UINT64_FORMAT, raft_group_term(group))},

@@ -94,7 +94,7 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 		propose_message(raft_my_group(), PG_GETARG_TEXT_PP(1), PG_GETARG_BYTEA_PP(2));
 
 	/* A caller that waits for a consumer to pass the server's LSN would not wait at all. */
-	return raft_sees_positions() ? LSNGetDatum(raft_current_position()) : lsn;
+	return raft_sees_positions() ? LSNGetDatum(raft_show_position()) : lsn;
 }
 
 /* Applies a RAFT_ENTRY_MESSAGE.  raft_plugin_show_message() delivers it at the commit. */

@@ -142,7 +142,7 @@ show_lsn(const RaftLocalSlot *slot, const RaftFailoverSlot *failover_slot, bool 
 		!is_member_of_role(GetOuterUserId(), ROLE_PG_MONITOR))
 		return lsn;
 	if (failover_slot == NULL)
-		return raft_shift_lsn(lsn);
+		return raft_shift_lsn(lsn, OidIsValid(slot->database));
 	if (is_restart)
 		return raft_position_of(raft_index_at(failover_slot->confirmed) - 1);
 	return Max(failover_slot->confirmed,

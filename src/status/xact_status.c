@@ -161,6 +161,8 @@ raft_sql_xact_status(PG_FUNCTION_ARGS)
 	/* The special xids, such as FrozenTransactionId, are the same on every node. */
 	if (id < FirstNormalTransactionId)
 		status = local_status(id);
+	else if (raft_my_group() != NULL && raft_my_group()->is_witness)
+		status = NULL;
 	else if (!raft_sees_group_xids())
 		status = id < offset ? NULL : local_status(id - offset);
 	else

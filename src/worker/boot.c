@@ -19,6 +19,7 @@
 #include "replication/order/applied_index.h"
 #include "replication/order/apply_state.h"
 #include "replication/order/order_shmem.h"
+#include "replication/roles/fallback_settings.h"
 #include "server/group/server_log.h"
 #include "server/group/shared.h"
 #include "server/instance/node_label.h"
@@ -148,6 +149,7 @@ static bool
 read_row(RaftGroup *group, RaftNodeOrigin *row)
 {
 	RaftIndex	visible = raft_group_visible(group);
+	RaftNodeRow stored;
 	Oid			schema;
 	bool		found = false;
 
@@ -159,8 +161,6 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 	if (OidIsValid(get_extension_oid("raft_pg", true)) &&
 		OidIsValid(get_relname_relid("node", schema)))
 	{
-		RaftNodeRow stored;
-
 		raft_tables_check();
 		found = raft_node_row_read(&stored);
 		if (found)
@@ -192,6 +192,8 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();
 		raft_builtins_after_upgrade();	/* no applier runs before raft_confirm_identity() */
+		if (stored.is_witness)
+			raft_fallback_settings_after_update();	/* and a witness has none */
 		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
 	}
 

@@ -41,6 +41,12 @@ is( $cluster->value(
 		'w', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}),
 	0,
 	'a witness has no applier');
+is($cluster->value(
+		'w', q{SELECT count(*) FROM pg_db_role_setting WHERE setconfig::text ~ 'RAFT_PG'}),
+	1,
+	'a witness has the settings that protect it in a start without the library');
+is($cluster->value('w', q{SELECT pg_xact_status('3') IS NULL}),
+	't', 'a witness does not know the status of a transaction');
 my $error = error_of('w', "SELECT raft_propose('x'::text)");
 is($error->{C}, '55000', 'a witness takes no commands');
 like($error->{D}, qr/has no data/, 'a witness that refuses a command says that it has no data');

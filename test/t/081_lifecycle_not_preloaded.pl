@@ -64,6 +64,7 @@ $cluster = RaftDatabases->new(
 	reuse_sessions => 0,
 	settings       => {
 		max_prepared_transactions  => 2,
+		wal_level                  => 'logical',
 		local_preload_libraries    => 'auto_explain',
 		session_preload_libraries  => 'auth_delay',
 		'raft_pg.election_timeout' => '4s' });
@@ -179,6 +180,21 @@ is( $cluster->value($odd, 'SELECT count(*) FROM orders', user => 'dev')
 	  . $cluster->error($odd, 'SELECT pg_last_xact_replay_timestamp(), pg_last_wal_replay_lsn()'),
 	0,
 	'it can be read and monitored');
+
+# Calls each built-in function that raft_pg has replaced, with plain values for its arguments.
+my $calls = $cluster->value(
+	$odd, q{SELECT string_agg(format('SELECT %s(%s)', proname, array_to_string(ARRAY(
+		SELECT format('%L::%s', CASE t::regtype::text WHEN 'boolean' THEN 't'
+			WHEN 'pg_lsn' THEN '0/1' WHEN 'text[]' THEN '{}' ELSE '760' END, t::regtype)
+		FROM unnest(proargtypes[:pronargs - 1 - (provariadic <> 0)::int]) t), ', ')), ';')
+	FROM pg_proc WHERE prosupport::text ~ '^raft'});
+my @calls = split /;/, $calls;
+
+cmp_ok(scalar @calls, '>', 30, 'many built-in functions are still replaced');
+is(join(' ', grep { $cluster->error($odd, $_) !~ /^($|(?!XX|08)[0-9A-Z]{5} )/ } @calls),
+	'', 'each of them works, or fails with a clear error');
+like($cluster->error($odd, q{SELECT pg_logical_emit_message(true, 'a', 'b')}),
+	qr/^55000/, 'it refuses a logical message');
 is(loaded($odd), 'auth_delay auto_explain', 'it loads the libraries of its configuration file');
 is(loaded($odd, user => 'own_session'), 'auto_explain plpgsql', "it loads a role's libraries");
 is(loaded($odd, user => 'own_local'),   'auth_delay', "a role's list still replaces the file's");

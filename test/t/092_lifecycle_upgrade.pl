@@ -269,7 +269,16 @@ else
 $cluster->node($second)->safe_psql('postgres', 'SELECT raft_stop()');
 upgrade($second, '--link');
 ok($load->wait_progress(3), 'an upgraded member counts for the majority');
+my $auto = $cluster->node($second)->data_dir . '/postgresql.auto.conf';
+append_to_file($auto, "shared_preload_libraries = ''\n");
 $cluster->node($second)->start;
+like(error_of($second, q{INSERT INTO app.item VALUES (0, 'stray')}),
+	qr/^25006 .*without raft_pg/,
+	'an upgraded server that starts without the library takes no write');
+$cluster->node($second)->safe_psql('postgres', 'ALTER SYSTEM RESET shared_preload_libraries');
+$cluster->node($second)->restart;
+$cluster->becomes([$second], 'SELECT pg_is_in_recovery()',
+	't', 'a node that was stopped before its upgrade is still a standby');
 my $files = files($second, $third);
 confirm($second);
 ok( $cluster->wait_for($first, 'SELECT count(*) = 1 FROM app.missed'),

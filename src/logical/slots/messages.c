@@ -80,6 +80,9 @@ raft_sql_emit_message(PG_FUNCTION_ARGS)
 	Size		size = toast_raw_datum_size(PG_GETARG_DATUM(1)) + toast_raw_datum_size(PG_GETARG_DATUM(2));
 	Datum		lsn;
 
+	if (raft_replicates_database())
+		raft_require_preload();
+
 	/*
 	 * A message is a single WAL record, whose insertion cannot be canceled.  So it must fit in
 	 * addition to the reserve.

@@ -193,6 +193,10 @@ raft_fallback_settings_utility(const RaftUtility *call)
 	bool		sets = IsA(statement, AlterRoleSetStmt) || IsA(statement, AlterDatabaseSetStmt);
 	bool		keeps = sets && raft_fallback_settings_exist();
 
+	/* pg_upgrade has not copied them.  It has restored the label when it comes to our objects. */
+	if (IsBinaryUpgrade && IsA(statement, AlterExtensionContentsStmt))
+		keeps = strcmp(((AlterExtensionContentsStmt *) statement)->extname, RAFT_EXTENSION) == 0 &&
+			raft_sql_version() > 0 && raft_database_has_label(MyDatabaseId);
 	raft_utility_next(call);
 	if (keeps)
 		raft_fallback_settings_store();

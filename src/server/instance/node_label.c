@@ -397,14 +397,19 @@ check_relabel(const ObjectAddress *object, const char *label)
 			 errhint("Use raft_start() and raft_stop().")));
 }
 
-/* Starts a database's group if its label says so, unless it is in shared memory already. */
+/*
+ * Starts a database's group if its label says so, unless it is in shared memory already.  A stopped
+ * node also starts after pg_upgrade, though only to fail as a clone: on the way it replaces
+ * pg_is_in_recovery() again, which pg_upgrade has not copied (raft_builtins_after_upgrade()).
+ */
 static void
 autostart_group(Oid database)
 {
-	char	   *label = get_label(database);
+	bool		starts = raft_database_is_member(database) &&
+		(!raft_database_is_stopped(database) ||
+		 (!raft_database_label_is_current(database) && !raft_database_awaits_drop(database)));
 
-	if (label != NULL && label_has_word(label, LABEL_AUTOSTART) && !raft_group_has_slot(database) &&
-		!raft_group_take(database))
+	if (starts && !raft_group_has_slot(database) && !raft_group_take(database))
 		ereport(LOG,
 				(errmsg("could not start the Raft group of database \"%s\": \"raft_pg.max_groups\" (%d) groups are running",
 						get_database_name(database), raft_max_groups)));

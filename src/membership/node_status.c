@@ -17,6 +17,7 @@
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/node_label.h"
+#include "server/net/outdated.h"
 #include "server/tables/preexisting_data.h"
 #include "utils/lsyscache.h"
 #include "utils/timestamp.h"
@@ -91,6 +92,14 @@ bool
 raft_has_answered(const RaftAnswer *answer, int column, const char *value)
 {
 	return answer->error == NULL && strcmp(raft_answer_text(answer, column), value) == 0;
+}
+
+bool
+raft_has_replaced(const RaftAnswer *answer, const char *group_id)
+{
+	return answer->error == NULL &&
+		(raft_has_answered(answer, NODE_STATUS_FORMER_GROUP, group_id) ||
+		 raft_group_replaces(raft_answer_text(answer, NODE_STATUS_GROUP), group_id));
 }
 
 bool

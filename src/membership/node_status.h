@@ -55,6 +55,11 @@ extern void raft_ask_node_status(const char *node, const RaftGivenMembers *membe
  */
 extern bool raft_has_answered(const RaftAnswer *answer, int column, const char *value);
 
+/*
+ * Returns true if by that answer the member's group has replaced this one, through raft_recover().
+ */
+extern bool raft_has_replaced(const RaftAnswer *answer, const char *group_id);
+
 /* Returns true if a server has refused us because it is too new to have the members' role. */
 extern bool raft_server_is_new(const RaftAnswer *answer);
 

@@ -21,6 +21,7 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "membership/all_databases.h"
+#include "membership/node_status.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/catalog/upgrade.h"
@@ -29,6 +30,7 @@
 #include "server/instance/node_label.h"
 #include "server/instance/startstop.h"
 #include "server/log/log.h"
+#include "server/net/outdated.h"
 #include "server/net/peer.h"
 #include "server/tables/applied.h"
 #include "session/preconditions.h"
@@ -211,6 +213,27 @@ ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAns
 }
 
 /*
+ * Raises an ERROR if a member that has answered from another group has replaced ours, and has a
+ * leader.  That leader would stop only when it connects to us, which it may never do.
+ */
+static void
+check_not_replaced(const Survivor *self, const RaftAnswer *member)
+{
+	RaftGivenMembers asked = {.n = 1,.item = {{.name = pstrdup(member->name),
+	.conninfo = pstrdup(member->conninfo)}}};
+	RaftAnswer	status = {0};
+
+	raft_ask_node_status(self->row.node, &asked, &status);
+	if (raft_has_answered(&status, NODE_STATUS_STATE, "working") &&
+		raft_has_replaced(&status, raft_group_id_text(self->log.group)))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("node \"%s\" is running in a group that has replaced this one", member->name),
+				 errdetail("raft_recover() has begun that group, and both would have a leader."),
+				 errhint("To replace that group too, stop its members first.")));
+}
+
+/*
  * Asks the other members, and raises an ERROR if a majority is running, or if a running member has
  * a newer log; after point-in-time recovery, a newer log is allowed.  Sets self->conninfo if one of
  * the members' addresses belongs to this database.  Returns a list of the members that are not
@@ -239,6 +262,8 @@ check_others(Survivor *self)
 
 		if (is_here || is_original)
 			self->conninfo = is_here ? pstrdup(answers[i].conninfo) : members[i].conninfo;
+		else if (answers[i].is_of_other_group || (id != NULL && strcmp(id, own_id) != 0))
+			check_not_replaced(self, &answers[i]);
 		runs[i] = is_original || (!is_here && id != NULL && answers[i].is_member && strcmp(id, own_id) == 0);
 		if (!runs[i] && !is_self)
 			appendStringInfo(&lost, "%s\"%s\" (%s)", lost.len > 0 ? ", " : "", members[i].name,
@@ -329,6 +354,7 @@ store_new_group(Survivor *self)
 		.conninfo = self->conninfo,.conninfo_size = (uint16) strlen(self->conninfo)
 	};
 	uint8	   *data = palloc(RAFT_MAX_CONFIG_BYTES);
+	uint8		group_id[RAFT_GROUP_ID_BYTES];
 	RaftConfig	former;
 	size_t		size = 0;
 
@@ -350,7 +376,8 @@ store_new_group(Survivor *self)
 	 * applied.
 	 */
 	raft_assert(!row->is_witness && (row->kept_index == 0 || row->kept_index >= self->applied));
-	raft_node_row_leave_group(row, raft_members_jsonb(&members));
+	raft_make_successor_id(self->log.group, group_id);
+	raft_node_row_leave_group(row, group_id, raft_members_jsonb(&members));
 	if (self->log.is_clone)
 		raft_confirmations_add(self->log.incarnation);
 }

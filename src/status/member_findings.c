@@ -71,8 +71,8 @@ check_replaced(const RaftCluster *cluster)
 	answers = ask_node_status(self, strangers);
 	for (const RaftAnswer *answer = answers; answer < answers + list_length(strangers); answer++)
 	{
-		if (names_group(answer, NODE_STATUS_FORMER_GROUP, row.group_id) ||
-			(group_id != NULL && raft_has_answered(answer, NODE_STATUS_FORMER_GROUP, group_id)))
+		if (raft_has_replaced(answer, raft_group_id_text(row.group_id)) ||
+			(group_id != NULL && raft_has_replaced(answer, group_id)))
 			replaced = raft_add_finding(replaced, "replaced group", NULL, self, answer->name,
 										psprintf("Node \"%s\" has continued without this group, by raft_recover().",
 												 answer->name));

@@ -124,6 +124,27 @@ note_caught_up(RaftNode *node, const RaftStatus *status, TimestampTz now)
 }
 
 /*
+ * Chooses the entry by which others check that they have our commits (check_commits() in
+ * peer_log.c).  It stays the same once we have a leader, whose entries would prove nothing about
+ * the earlier ones.
+ */
+static void
+note_committed(RaftNode *node, const RaftStatus *status)
+{
+	RaftEntryStamp *stamp = raft_peers_committed(node->peers);
+	RaftEntry	entry;
+
+	if (status->has_quorum || stamp->index == status->commit)
+		return;
+	*stamp = (RaftEntryStamp) {.index = status->commit};
+
+	/* Each node has written the first configuration for itself. */
+	if (raft_log_read_entry(node->reader, status->commit, makeStringInfo(), &entry) &&
+		entry.kind != RAFT_ENTRY_CONFIG)
+		*stamp = (RaftEntryStamp) {status->commit, entry.term, entry.wall_clock};
+}
+
+/*
  * Publishes whether a leader's majority includes this node, for yield_to_majority() in peer_log.c.
  * That stays true through an election, which the return of a node with a higher term can cause.
  */
@@ -199,6 +220,7 @@ raft_node_publish(RaftNode *node)
 	out->durable = status->durable;
 	out->commit = status->commit;
 	note_caught_up(node, status, now);
+	note_committed(node, status);
 	note_quorum(node, status);
 	out->floor = status->floor;
 	out->remote_applied = Max(out->remote_applied, status->remote_applied);

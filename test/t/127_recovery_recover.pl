@@ -122,10 +122,16 @@ is(words($follower), 'later', 'a survivor applies the transactions that were ack
 is(error($follower, 'INSERT INTO item (n) VALUES (1)'),
 	'', 'a survivor applies the DDL that was acknowledged');
 
+like(
+	error('r', 'SELECT raft_recover(accept_loss => true)'),
+	qr/^55000 .*group that has replaced this one/,
+	'a backup is not recovered beside a survivor that leads');
+$cluster->node($follower)->stop;
 like(RaftManual::follow($cluster, 'r', 'Restore'),
 	qr/^log\|\d+\|0$/, 'a recovery without a target keeps the log');
 is(words('r'), 'later', 'a recovery without a target loses nothing that was archived');
 $r->stop;
+$cluster->node($follower)->start;
 
 # --- the group grows again, although the backup runs at another address ---
 

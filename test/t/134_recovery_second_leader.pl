@@ -41,6 +41,7 @@ $cluster->node($leader)->restart;
 $cluster->start_again($restored);
 $cluster->on_leader('INSERT INTO orders VALUES (1)', $leader, $restored);
 $cluster->becomes([ $leader, $restored ], $orders, '1', 'two of three servers have a row');
+$cluster->execute($leader, 'CHECKPOINT');    # or the row may be only in its log after the crash
 $cluster->crash($leader, $restored);
 RaftDirectory::set_back($node, $copy);
 $cluster->start_again($restored, $away);
@@ -51,10 +52,64 @@ all_fail(
 	[$leader],
 	'continued from an older state',
 	'a node whose commits the group has lost stops, and says why');
-is($cluster->value($leader, $orders), '1', 'a node whose commits the group has lost keeps them');
+$cluster->becomes([$leader], $orders, '1', 'a node whose commits the group has lost keeps them');
 $cluster->on_leader('INSERT INTO orders VALUES (3)', $restored, $away);
 $cluster->becomes([ $restored, $away ], $orders, '2 3', 'the majority continues without that node');
 
+$cluster->empty($leader);
+$cluster->start_again($leader);
+$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
+$cluster->settle;
+
+# --- the same, but the server whose files were put back is down when that one returns ---
+
+sub term_of { return $cluster->value($_[0], 'SELECT term FROM raft_state()'); }
+
+$leader = $cluster->leader;
+($restored, $away) = $cluster->others($leader);
+$node = $cluster->node($restored);
+$cluster->catch_up;
+$cluster->halt($away, $restored);
+$copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.again');
+
+# We stay with the main group, whose terms we can steer.
+$cluster->in_database(
+	postgres => sub {
+		my $marks = 'SELECT max(id) FROM marks';
+		my $term  = term_of($leader) + 3;
+		my $lead  = sub {
+			my @pair = @_;
+			my $now  = $cluster->wait_leader(@pair);
+
+			while (term_of($now) < $term)
+			{
+				my ($next) = grep { $_ ne $now } @pair;
+				$cluster->value($now, "SELECT raft_transfer_leadership('$next')");
+				$now = $cluster->wait_leader(@pair);
+			}
+			return $now;
+		};
+
+		$cluster->start_again($restored);
+		$lead->($leader, $restored);
+		$cluster->on_leader('CREATE TABLE marks AS SELECT 1 AS id', $leader, $restored);
+		$cluster->becomes([ $leader, $restored ], $marks, 1, 'two of three servers have a table');
+		$cluster->crash($leader, $restored);
+		RaftDirectory::set_back($node, $copy);
+		$cluster->start_again($restored, $away);
+		$lead->($restored, $away);
+		$cluster->on_leader($_, $restored, $away)
+		  foreach 'CREATE TABLE marks (id int)', ('INSERT INTO marks VALUES (2)') x 10;
+		$cluster->becomes([ $restored, $away ], $marks, 2, 'another majority has other rows');
+	});
+$cluster->halt($restored);
+$cluster->start_again($leader);
+all_fail(
+	[$leader],
+	'continued from an older state',
+	'a node whose term the group has used again stops, too');
+
+$cluster->start_again($restored);
 $cluster->empty($leader);
 $cluster->start_again($leader);
 $cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
@@ -67,6 +122,14 @@ my ($survivor, @former) = $cluster->names;
 $cluster->catch_up;
 $cluster->halt(@former);
 $cluster->node($survivor)->safe_psql(postgres => 'SELECT raft_recover(accept_loss => true)');
+
+# The survivor moves to another disk, and is recovered again.
+$node = $cluster->node($survivor);
+$cluster->on_leader('SELECT raft_barrier()', $survivor);
+$cluster->halt($survivor);
+RaftDirectory::replace($node, RaftDirectory::copy($node->data_dir, $node->data_dir . '.moved'));
+$cluster->start_again($survivor);
+$node->safe_psql(postgres => 'SELECT raft_recover(accept_loss => true)');
 
 # The survivor's answer takes longer than an election, but not longer than an attempt may.
 $cluster->configure(\@former, connect_timeout => '10min');
@@ -81,10 +144,16 @@ is($cluster->value($_, 'SELECT elections FROM pg_stat_raft', dbname => 'postgres
 
 $cluster->proxy->heal_all;
 all_fail(\@former, 'replaced by raft_recover', 'former members stop when they reach the survivor');
-like($cluster->attempt($_, 'INSERT INTO orders VALUES (4)', user => 'shop'),
-	qr/^55000 Raft has failed/, 'a former member takes no writes')
-  foreach @former;
+like(
+	$cluster->attempt($_, 'INSERT INTO orders VALUES (4)', user => 'shop'),
+	qr/^55000 Raft has failed/,
+	'a former member takes no writes') foreach @former;
 ok($cluster->on_leader('INSERT INTO orders VALUES (5)', $survivor), 'the survivor takes writes');
+
+like(
+	$cluster->error($former[0], 'SELECT raft_recover(accept_loss => true)', dbname => 'postgres'),
+	qr/^55000 .*group that has replaced this one/,
+	'a former member is not recovered beside the survivor');
 
 # A recovered node need not run to refuse them.
 $cluster->node($survivor)->safe_psql(postgres => 'SELECT raft_stop()');
@@ -103,5 +172,44 @@ $cluster->in_database(
 			'failed', 'a former member that is started stops again, even if the survivor is stopped'
 		);
 	});
+
+# --- one backup is restored twice ---
+
+# Empties the other servers, and lets them join the survivor.
+sub rejoin
+{
+	$cluster->halt(@former);
+	$cluster->empty($_) foreach @former;
+	$cluster->start_again(@former);
+	$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
+	return;
+}
+
+# Restores the backup on the survivor's server, and recovers it.
+sub restore
+{
+	my ($backup) = @_;
+
+	$cluster->halt($survivor);
+	RaftDirectory::replace($node, $backup);
+	$cluster->start_again($survivor);
+	$node->safe_psql(postgres => 'SELECT raft_recover(accept_loss => true)');
+	return;
+}
+
+$node->safe_psql(postgres => 'SELECT raft_start()');
+rejoin();
+$cluster->halt($cluster->names);
+my $backup = RaftDirectory::copy($node->data_dir, $node->data_dir . '.backup');
+$cluster->start_again($survivor);
+restore($backup);
+rejoin();
+$cluster->halt(@former);
+restore($backup);
+$cluster->start_again(@former);
+all_fail(
+	\@former,
+	'replaced by raft_recover',
+	'members of a group that the survivor never knew stop');
 
 done_testing();

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define NUMBERS		80
+#define NUMBERS		104
 
 /* --- introduction --- */
 
@@ -42,6 +42,9 @@ raft_introduction_encode(uint8_t *out, size_t out_size, const RaftIntroduction *
 	put_u64(out + 56, introduction->major_version);
 	put_u64(out + 64, introduction->upgraded_at);
 	put_u64(out + 72, introduction->has_quorum);
+	put_u64(out + 80, introduction->committed.index);
+	put_u64(out + 88, introduction->committed.term);
+	put_u64(out + 96, introduction->committed.wall_clock);
 	at += put_text(out + at, &introduction->environment);
 	at += put_text(out + at, &introduction->place);
 	at += put_text(out + at, &introduction->former);
@@ -85,6 +88,9 @@ raft_introduction_decode(const uint8_t *bytes, size_t size, RaftIntroduction *in
 	introduction->major_version = get_u64(numbers + 56);
 	introduction->upgraded_at = get_u64(numbers + 64);
 	introduction->has_quorum = get_u64(numbers + 72) != 0;
+	introduction->committed.index = get_u64(numbers + 80);
+	introduction->committed.term = get_u64(numbers + 88);
+	introduction->committed.wall_clock = get_u64(numbers + 96);
 	if (!get_text(bytes, size, &at, &introduction->environment) ||
 		!get_text(bytes, size, &at, &introduction->place) ||
 		!get_text(bytes, size, &at, &introduction->former))

@@ -14,7 +14,8 @@
  *		 0	uint32	size of the numbers, including this one
  *		 4	uint32	sender
  *		 8	uint64	log, recipient's log, boot, incarnation, last index, term,
- *					major version, index of the upgrade, 1 if it has a quorum
+ *					major version, index of the upgrade, 1 if it has a quorum,
+ *					index, term and wall clock of a committed entry
  *		 ..	texts, each after its size (uint32): environment, place, former starts
  * Hello:
  *		 0	uint16	protocol version
@@ -43,6 +44,14 @@ typedef struct RaftBytes
 	uint32_t	size;
 } RaftBytes;
 
+/* What tells a log entry from any other, even if a member's term has been used twice. */
+typedef struct RaftEntryStamp
+{
+	RaftIndex	index;			/* 0 = no entry */
+	RaftTerm	term;
+	uint64_t	wall_clock;
+} RaftEntryStamp;
+
 /* What a node sends about itself when it opens a stream. */
 typedef struct RaftIntroduction
 {
@@ -57,6 +66,7 @@ typedef struct RaftIntroduction
 	uint64_t	major_version;	/* major version of its PostgreSQL, such as 15 */
 	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
 	bool		has_quorum;		/* a leader's majority includes it, or did until a moment ago */
+	RaftEntryStamp committed;	/* its last committed entry when it last had no quorum */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
 	RaftBytes	former;			/* random IDs of the sender's earlier starts, as an array of uint64 */

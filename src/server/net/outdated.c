@@ -11,6 +11,10 @@
  *	  This node may have commits that the majority has lost, so it keeps its data as they are.
  *	- A member has begun a new group with raft_recover().
  *
+ * After a backup has been restored twice, the newest group has never heard of the one before it.
+ * So a group's ID tells its place: raft_recover() puts its time into the first half, and keeps the
+ * other.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -18,6 +22,7 @@
 #include "access/xact.h"
 #include "catalog/pg_shseclabel.h"
 #include "miscadmin.h"
+#include "raft/wire/bytes.h"
 #include "server/group/group.h"
 #include "server/instance/node_label.h"
 #include "server/net/outdated.h"
@@ -25,7 +30,19 @@
 #include "server/tables/node.h"
 #include "storage/lmgr.h"
 #include "util/forced_settings.h"
+#include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+#include "utils/uuid.h"
+
+/*
+ * From this offset on, a group's ID is that of the first group in a series of raft_recover().  The
+ * bytes before it must change, since consumers of failover slots get them as the system identifier.
+ */
+#define ORIGIN			sizeof(TimestampTz)
+
+/* No ID has an earlier time than the start of 2026. */
+#define FIRST_RECOVERY	(9497 * USECS_PER_DAY)
 
 #define SET_BACK_ADVICE \
 	"Replace this node by an empty server.  " \
@@ -34,8 +51,8 @@
 	"Replace this node by an empty server.  " \
 	"Its data may have commits that the new group does not have."
 #define CONTRADICTED_ADVICE \
-	"Save what you need from this node's data, which are unchanged, " \
-	"and then replace it by an empty server."
+	"Save what you need from this node's data, and then replace it by an empty server.  " \
+	"Its last commits may be only in its log; raft_recover() on an isolated copy applies them."
 
 /*
  * Records in the database's label that this node is stopped, so that it stays so after a restart,
@@ -63,6 +80,39 @@ stop_for_good(const char *reason)
 	CommitTransactionCommand();
 }
 
+/* Returns the time at which raft_recover() has made this ID, or 0 if it is not such an ID. */
+static TimestampTz
+recovered_at(const uint8 *id)
+{
+	TimestampTz time = (TimestampTz) get_u64(id);
+
+	/* Any other ID is a hash, which falls into this range only a few times in a million. */
+	return time >= FIRST_RECOVERY && time < GetCurrentTimestamp() + USECS_PER_DAY ? time : 0;
+}
+
+void
+raft_make_successor_id(const uint8 *former, uint8 id[RAFT_GROUP_ID_BYTES])
+{
+	memcpy(id, former, RAFT_GROUP_ID_BYTES);
+	put_u64(id, Max(GetCurrentTimestamp(), recovered_at(former) + 1));
+}
+
+/* Returns true if raft_recover() has begun the group "id" after "former", from the same origin. */
+static bool
+replaces(const uint8 *id, const uint8 *former)
+{
+	return memcmp(id + ORIGIN, former + ORIGIN, RAFT_GROUP_ID_BYTES - ORIGIN) == 0 &&
+		recovered_at(id) > recovered_at(former);
+}
+
+bool
+raft_group_replaces(const char *id, const char *former)
+{
+	return id[0] != '\0' && former[0] != '\0' &&
+		replaces(DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(id)))->data,
+				 DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(former)))->data);
+}
+
 /*
  * The error has the SQLSTATE for a node that was set back, because that also stops a sender that
  * runs version 1.0.  Later ones tell the two apart by this function's name, so keep that.
@@ -78,7 +128,8 @@ raft_refuse_former_group(const uint8 group_id[RAFT_GROUP_ID_BYTES])
 	if (group != NULL && memcmp(group->group_id, group_id, RAFT_GROUP_ID_BYTES) == 0)
 		return;
 	if (memcmp(group_id, none, sizeof(none)) != 0 && raft_node_row_read(&row) &&
-		memcmp(row.former_group, group_id, RAFT_GROUP_ID_BYTES) == 0)
+		(memcmp(row.former_group, group_id, RAFT_GROUP_ID_BYTES) == 0 ||
+		 replaces(row.group_id, group_id)))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_SET_BACK),
 				 errmsg("stream belongs to a Raft group that was replaced"),
@@ -98,6 +149,8 @@ raft_stop_refused_node(const char *peer, const char *reason, const char *routine
 				 errmsg("this Raft group was replaced by raft_recover() on node \"%s\"", peer),
 				 errdetail(REPLACED_ADVICE)));
 	}
+	if (strcmp(routine, "check_commits") == 0)
+		raft_stop_contradicted_node(psprintf("Node \"%s\" has other entries.", peer));
 	stop_for_good("this server is in an older state than before: " SET_BACK_ADVICE);
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_SET_BACK),

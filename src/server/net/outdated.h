@@ -10,9 +10,18 @@
 
 #include "raft_pg.h"
 
+/* Makes the ID of a group that replaces the group "former" now. */
+extern void raft_make_successor_id(const uint8 *former, uint8 id[RAFT_GROUP_ID_BYTES]);
+
 /*
- * Raises RAFT_ERRCODE_SET_BACK if raft_recover() has taken this database's node out of the group
- * with this ID, to which the sender of a stream belongs.  Our node need not be running.
+ * Returns true if raft_recover() has begun the group "id" after "former", and both stem from one
+ * group.  The IDs are given as text, which is empty if one is unknown.
+ */
+extern bool raft_group_replaces(const char *id, const char *former);
+
+/*
+ * Raises RAFT_ERRCODE_SET_BACK if the group of this database's node has replaced the one with this
+ * ID, to which the sender of a stream belongs.  Our node need not be running.
  */
 extern void raft_refuse_former_group(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 

@@ -244,6 +244,12 @@ raft_peers_set_has_quorum(RaftPeers *peers, bool has_quorum)
 	peers->self.introduction.has_quorum = has_quorum;
 }
 
+RaftEntryStamp *
+raft_peers_committed(RaftPeers *peers)
+{
+	return &peers->self.introduction.committed;
+}
+
 bool
 raft_peers_were_tried(RaftPeers *peers)
 {

@@ -21,6 +21,9 @@
  * would elect a leader without the member that has the newest state.  If that has already
  * happened while we were away, we stop instead: see yield_to_majority().
  *
+ * If that majority has used a term again, Raft takes different entries for the same.  So we also
+ * compare one committed entry of each node that connects with our own: see check_commits().
+ *
  * A disk image of a running node can pass all these checks, since it looks like that node after a
  * power cut.  If we accepted its start, we would refuse the original from then on.  So we accept no
  * new start while the previous one still sends.  After a real power cut, the old stream may still
@@ -44,7 +47,23 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
+bool		(*raft_get_entry_hook) (RaftGroup *group, RaftIndex index, RaftEntry *entry) = NULL;
+
 /* --- checks --- */
+
+/* Makes our own node stop, since it has commits that the caller lacks, and raises an error. */
+pg_noreturn static void
+yield_to(const RaftCaller *caller)
+{
+	RaftGroup  *group = raft_group_require();
+
+	raft_group_set_restored_peer(group, caller->intro.id);
+	raft_group_wake_node(group);
+	ereport(ERROR,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("this Raft node stops, because it has commits that node \"%s\" does not have",
+					caller->name)));
+}
 
 /*
  * Called for a connecting node that was set back.  If it is too late to keep it out, makes our own
@@ -57,19 +76,43 @@
 static void
 yield_to_majority(const RaftCaller *caller)
 {
-	RaftGroup  *group = raft_group_require();
 	RaftGroupStatus status;
 
 	/* If we have a majority ourselves, the caller is a copy that only remembers having had one. */
-	raft_group_get_status(group, &status);
-	if (!caller->intro.has_quorum || status.has_lasting_quorum)
+	raft_group_get_status(raft_group_require(), &status);
+	if (caller->intro.has_quorum && !status.has_lasting_quorum)
+		yield_to(caller);
+}
+
+/*
+ * Raises an error if we have another entry than the caller has committed at the same index and in
+ * the same term.  The one of us that has no majority stops; if neither has one, that with the older
+ * entry, which the group has lost.  raft_stop_refused_node() knows this function by its name.
+ */
+static void
+check_commits(const RaftCaller *caller)
+{
+	const RaftEntryStamp *theirs = &caller->intro.committed;
+	RaftGroup  *group = raft_group_require();
+	RaftGroupStatus status;
+	RaftEntry	ours;
+
+	if (theirs->wall_clock == 0 ||
+		!raft_get_entry_hook(group, theirs->index, &ours) ||
+		ours.term != theirs->term || ours.wall_clock == theirs->wall_clock)
 		return;
-	raft_group_set_restored_peer(group, caller->intro.id);
-	raft_group_wake_node(group);
+	raft_group_get_status(group, &status);
+	if (!status.has_lasting_quorum &&
+		(caller->intro.has_quorum || ours.wall_clock < theirs->wall_clock))
+		yield_to(caller);
 	ereport(ERROR,
-			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 errmsg("this Raft node stops, because it has seen a newer state of node \"%s\"",
-					caller->name)));
+			(errcode(caller->intro.has_quorum ? ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE :
+					 RAFT_ERRCODE_SET_BACK),
+			 errmsg("Raft node \"%s\" has committed another entry %llu than this node has",
+					caller->name, (unsigned long long) theirs->index),
+			 errdetail("The group has used term %llu twice, because a member's files were put back.",
+					   (unsigned long long) theirs->term),
+			 errhint("Replace the node that has no majority by an empty server.")));
 }
 
 /*
@@ -172,6 +215,7 @@ raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming, Raft
 {
 	RaftPeerRow known;
 
+	check_commits(caller);
 	if (check_known(caller, naming, &known) && known.incarnation != caller->intro.incarnation &&
 		heard_at != 0 && raft_now() < heard_at + RAFT_SILENT_AFTER)
 		ereport(ERROR,

@@ -95,4 +95,7 @@ extern void raft_high_water_store(RaftHighWater *marks);
  */
 extern long raft_high_water_store_when_due(RaftHighWater *marks);
 
+/* Stands for raft_log_get_entry(), since this folder knows nothing of how the log is stored. */
+extern bool (*raft_get_entry_hook) (RaftGroup *group, RaftIndex index, RaftEntry *entry);
+
 #endif							/* RAFT_PEER_LOG_H */

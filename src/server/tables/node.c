@@ -307,16 +307,13 @@ raft_node_row_clear_log_id(void)
 }
 
 void
-raft_node_row_leave_group(const RaftNodeRow *row, Datum members)
+raft_node_row_leave_group(const RaftNodeRow *row, const uint8 *group_id, Datum members)
 {
 	pg_uuid_t  *former = palloc(sizeof(pg_uuid_t));
 	pg_uuid_t  *group = palloc(sizeof(pg_uuid_t));
 
 	memcpy(former->data, row->former_group, UUID_LEN);
-	if (!pg_strong_random(group->data, UUID_LEN))
-		ereport(ERROR,
-				(errcode(ERRCODE_INTERNAL_ERROR),
-				 errmsg("could not generate a random group id")));
+	memcpy(group->data, group_id, UUID_LEN);
 	set_column(NODE_FORMER_GROUP, UUIDPGetDatum(former), false);
 	set_column(NODE_GROUP, UUIDPGetDatum(group), false);
 	set_column(NODE_BOOTSTRAP, PointerGetDatum(row->bootstrap), false);

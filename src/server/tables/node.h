@@ -67,10 +67,10 @@ extern void raft_node_row_set_adoption(RaftAdoptionStage stage);
 extern void raft_node_row_set_removed(void);
 
 /*
- * For raft_recover(): moves the node to a new group with a random id and these members (jsonb).
+ * For raft_recover(): moves the node to a new group with this id and these members (jsonb).
  * Stores former_group, bootstrap and kept_index from "row".
  */
-extern void raft_node_row_leave_group(const RaftNodeRow *row, Datum members);
+extern void raft_node_row_leave_group(const RaftNodeRow *row, const uint8 *group_id, Datum members);
 
 /* Clears log_id in raft.node once the log has been created: no other log may ever get that id. */
 extern void raft_node_row_clear_log_id(void);

@@ -236,7 +236,7 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	const RaftEntry *last = &run->batch->entries[n - 1].entry;
 	RaftEventsKind events = RAFT_EVENTS_AS_LOGGED;
 
-	raft_assert(raft_batch_can_end(run->batch, n));
+	raft_assert(raft_batch_can_end(run->batch, n) && run->targets.positions == NIL);
 	run->applied.ahead = 0;
 	run->applied.index = run->batch->first + n - 1;
 	run->applied.term = last->term;

@@ -156,7 +156,7 @@ raft_counter_apply(RaftBatchRun *run, const RaftEntry *entry, const RaftSegment 
 {
 	if (segment->type == RAFT_SEGMENT_SEQUENCE)
 		raft_sequence_apply(segment->data, segment->size, is_of_current_leadership(entry),
-							run->targets.will_prepare);
+							run->targets.will_prepare, &run->targets.positions);
 	else if (!is_of_current_leadership(entry))
 		run->next_xid = Max(run->next_xid, raft_xids_decode(segment));
 }

@@ -31,6 +31,7 @@
 #include "replication/writeset/events.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/sequences.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
 #include "server/tables/table.h"
@@ -121,6 +122,7 @@ end_target(RaftTarget *target)
 void
 raft_targets_close(RaftTargets *targets)
 {
+	raft_sequences_store_deferred(&targets->positions);
 	if (targets->context == NULL)
 		return;
 	if (targets->continued != NULL)

@@ -45,6 +45,7 @@
 #include "util/threshold.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
@@ -477,8 +478,69 @@ raft_sequence_is_transactional(const char *data, Size size)
 	return size > 0 && data[0] == POSITION_NEW;
 }
 
+/* A sequence that the transaction has advanced, and the position that it has yet to store. */
+typedef struct DeferredPosition
+{
+	Oid			oid;
+	FormData_pg_sequence definition;
+	FormData_pg_sequence_data position;
+} DeferredPosition;
+
+/* The most sequences whose positions are deferred at once; we search them one by one. */
+#define MAX_DEFERRED	16
+
+/* Advances a sequence, which is locked already, to its deferred position. */
+static void
+store_deferred(DeferredPosition *deferred)
+{
+	Relation	sequence = relation_open(deferred->oid, NoLock);
+	FormData_pg_sequence_data local;
+
+	raft_sequence_read(sequence, &local);
+	if (is_later(&deferred->definition, &deferred->position, &local))
+		set_position(deferred->oid, deferred->position.last_value, deferred->position.is_called);
+	relation_close(sequence, NoLock);
+}
+
 void
-raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare)
+raft_sequences_store_deferred(List **positions)
+{
+	foreach_ptr(DeferredPosition, deferred, *positions)
+		store_deferred(deferred);
+	list_free_deep(*positions);
+	*positions = NIL;
+}
+
+/*
+ * Returns true if the sequence is in the list, and only has to be advanced there.  Otherwise stores
+ * its deferred position, which precedes the new one.
+ */
+static bool
+defer_position(List **positions, Oid oid, PositionKind kind,
+			   const FormData_pg_sequence_data *remote)
+{
+	foreach_ptr(DeferredPosition, deferred, *positions)
+	{
+		if (deferred->oid != oid)
+			continue;
+		if (kind == POSITION_REACHED && remote->last_value >= deferred->definition.seqmin &&
+			remote->last_value <= deferred->definition.seqmax)
+		{
+			if (is_later(&deferred->definition, remote, &deferred->position))
+				deferred->position = *remote;
+			return true;
+		}
+		store_deferred(deferred);
+		*positions = list_delete_ptr(*positions, deferred);
+		pfree(deferred);
+		break;
+	}
+	return false;
+}
+
+void
+raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare,
+					List **positions)
 {
 	FormData_pg_sequence_data remote;
 	Oid			oid = raft_sequence_decode(data, size, &remote);
@@ -492,7 +554,7 @@ raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_pre
 	 * aborted (it is an orphan).  The abort has undone the creation or rewrite of a sequence, but
 	 * no other move, and sessions may have advanced the sequence since.
 	 */
-	if (is_proposer && kind != POSITION_NEW)
+	if ((is_proposer && kind != POSITION_NEW) || defer_position(positions, oid, kind, &remote))
 		return;
 	if (kind == POSITION_FETCHED)
 	{
@@ -507,7 +569,18 @@ raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_pre
 	if (will_prepare && kind == POSITION_NEW && position_kind(sequence, false) != POSITION_NEW)
 		ResetSequence(oid);
 	raft_sequence_read(sequence, &local);
-	if (kind != POSITION_REACHED || is_later(&definition, &remote, &local))
+	if (kind == POSITION_REACHED && !definition.seqcycle &&
+		!raft_reaches(list_length(*positions), MAX_DEFERRED))
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+		DeferredPosition *deferred = palloc(sizeof(DeferredPosition));
+
+		/* Each setval() writes a WAL record, and most entries of a batch advance one sequence. */
+		*deferred = (DeferredPosition) {oid, definition, remote};
+		*positions = lappend(*positions, deferred);
+		MemoryContextSwitchTo(context);
+	}
+	else if (kind != POSITION_REACHED || is_later(&definition, &remote, &local))
 		set_position(oid, remote.last_value, remote.is_called);
 	relation_close(sequence, NoLock);
 }

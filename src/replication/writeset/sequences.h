@@ -72,8 +72,13 @@ extern Oid	raft_sequence_decode(const char *data, Size size, FormData_pg_sequenc
  *
  * Raises ERROR 55R02 if the sequence does not exist, or if the position is outside its bounds.
  * But a position that was sent on behalf of another transaction is just ignored in these cases.
+ *
+ * A mere advance may only be noted in *positions.  The caller must pass that list to
+ * raft_sequences_store_deferred() before the commit, and before anything else uses the sequence.
  */
-extern void raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare);
+extern void raft_sequence_apply(const char *data, Size size, bool is_proposer, bool will_prepare,
+								List **positions);
+extern void raft_sequences_store_deferred(List **positions);
 
 /*
  * Advances each sequence of raft_sequences_all() by SEQUENCE_GAP values, except those that have

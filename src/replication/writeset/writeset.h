@@ -89,6 +89,8 @@ typedef struct RaftTargets
 
 	List	   *open;			/* the open tables (RaftTarget of apply.h) */
 
+	List	   *positions;		/* of sequences, which raft_sequence_apply() has deferred */
+
 	/* The table whose rows continue in the next segment; NULL if there is none. */
 	struct RaftTarget *continued;
 

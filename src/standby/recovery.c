@@ -16,6 +16,7 @@
 #include "access/table.h"
 #include "access/xlog.h"
 #include "catalog/pg_proc.h"
+#include "commands/prepare.h"
 #include "miscadmin.h"
 #include "replication/builtins/builtin_functions.h"
 #include "replication/order/applied_index.h"
@@ -78,10 +79,12 @@ application_is(const char *prefix)
 bool
 raft_is_backup_tool(void)
 {
-	/* These two ask pg_is_in_recovery() long before they begin a backup. */
-	bool		has_name = application_is("pgBackRest") || application_is("barman");
+	/* These need no backup to be running.  pg_rewind has no name, but prepares a statement. */
+	bool		is_known = application_is("pgBackRest") || application_is("barman") ||
+		application_is("pg_createsubscriber") ||
+		FetchPreparedStatement("fetch_chunks_stmt", false) != NULL;
 
-	return (has_name || raft_backup_tool || get_backup_status() == SESSION_BACKUP_RUNNING) &&
+	return (is_known || raft_backup_tool || get_backup_status() == SESSION_BACKUP_RUNNING) &&
 		may_back_up() && !(raft_preloaded && is_listed());
 }
 

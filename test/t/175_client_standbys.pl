@@ -60,6 +60,7 @@ is( join('', map { $cluster->value($_, $in_recovery) } $leader, $first, $second)
 foreach my $sign (
 	q{SET application_name = 'pgBackRest [backup]'},
 	'SET application_name = barman',
+	'SET application_name = pg_createsubscriber',
 	'SET raft_pg.backup_tool = on')
 {
 	is(ask($first, $_, "$sign; $in_recovery"), 'f', "$_ sees the server after $sign")

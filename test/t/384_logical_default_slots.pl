@@ -168,6 +168,20 @@ like(
 	'pg_walfile_name() names no wrong file for a slot that is far behind');
 drop($leader, 'standby');
 
+my $copy = PostgreSQL::Test::Cluster->new('copy');
+$cluster->node($leader)->backup('rewound');
+$copy->init_from_backup($cluster->node($leader), 'rewound', has_streaming => 1);
+$copy->append_conf('postgresql.conf', 'wal_log_hints = on');
+$copy->start;
+$copy->promote;
+$copy->stop;
+my @source = ('--source-server', $cluster->node($leader)->connstr('app'));
+system_or_bail('pg_rewind', '--no-sync', '-D', $copy->data_dir, @source);
+like(
+	(run_command([ 'pg_controldata', $copy->data_dir ]))[0],
+	qr{Minimum recovery ending location: +0/[1-9A-F]},
+	"pg_rewind gets the server's LSN, not a position");
+
 # --- a server's slots beside failover slots ---
 
 is(peek($leader, 'own', "'$end'"), "@{[1 .. 101]}", "a server's slot is read up to a position");

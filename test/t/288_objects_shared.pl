@@ -419,6 +419,26 @@ catch_up($follower, 'app');
 like(ask($follower, 'app', 'SET ROLE leaver; TABLE secret'),
 	qr/^42501/, 'the REVOKE is in effect when the follower has the row');
 
+catch_up($follower, $_) foreach @databases;
+while_held(
+	'postgres',
+	sub {
+		my ($next) = grep { $_ ne $follower } $cluster->others($leader);
+
+		execute('postgres', 'DROP TABLE unrelated; CREATE TABLE unrelated ()');
+		catch_up($next, 'postgres');
+		$cluster->halt($next);
+		$cluster->start_again($next);
+		catch_up($next, $_) foreach @databases;
+		ask($leader, 'postgres', "SELECT raft_transfer_leadership('$next')");
+		await($next, 'app', q{SELECT role = 'leader' FROM raft_state()});
+		catch_up($next, 'app');
+		$leader = $next;
+		execute('app', 'INSERT INTO secret VALUES (3)');
+		ok(await($follower, 'app', 'SELECT max(n) = 3 FROM secret'),
+			'rows do not wait for other changes after their leader has restarted');
+	});
+
 execute(
 	'app', q{CREATE FUNCTION confide(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.secret SELECT max(n) + 1 FROM public.secret'});
@@ -439,25 +459,6 @@ foreach my $proposer ($leader, grep { $_ ne $follower } $cluster->others($leader
 				$before, "a follower shows no row of a command from $proposer before that, either");
 		});
 }
-catch_up($follower, $_) foreach @databases;
-while_held(
-	'postgres',
-	sub {
-		my ($next) = grep { $_ ne $follower } $cluster->others($leader);
-
-		execute('postgres', 'DROP TABLE unrelated; CREATE TABLE unrelated ()');
-		catch_up($next, 'postgres');
-		$cluster->halt($next);
-		$cluster->start_again($next);
-		catch_up($next, $_) foreach @databases;
-		ask($leader, 'postgres', "SELECT raft_transfer_leadership('$next')");
-		await($next, 'app', q{SELECT role = 'leader' FROM raft_state()});
-		catch_up($next, 'app');
-		$leader = $next;
-		ask($leader, 'app', q{SELECT raft_propose('')});
-		ok(await($follower, 'app', 'SELECT max(n) = 5 FROM secret'),
-			'nor do rows wait for other changes after their leader has restarted');
-	});
 ask($leader, 'app', q{SELECT raft_remove_command_table('secret'), raft_set_apply(NULL)});
 execute('app',      'DROP TABLE secret; DROP FUNCTION confide');
 execute('postgres', 'DROP TABLE unrelated; DROP ROLE readers, leaver');

@@ -61,59 +61,67 @@ $cluster->start_again($leader);
 $cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
 $cluster->settle;
 
-# --- the same, but the server whose files were put back is down when that one returns ---
+# --- the same, but one of the two is down when that server returns ---
 
 sub term_of { return $cluster->value($_[0], 'SELECT term FROM raft_state()'); }
 
-$leader = $cluster->leader;
-($restored, $away) = $cluster->others($leader);
-$node = $cluster->node($restored);
-$cluster->catch_up;
-$cluster->halt($away, $restored);
-$copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.again');
+# Lets these two servers hand the current database over until it has reached a term.
+sub reach_term
+{
+	my ($term, @pair) = @_;
 
-# We stay with the main group, whose terms we can steer.
-$cluster->in_database(
-	postgres => sub {
-		my $marks = 'SELECT max(id) FROM marks';
-		my $term  = term_of($leader) + 3;
-		my $lead  = sub {
-			my @pair = @_;
-			my $now  = $cluster->wait_leader(@pair);
+	while (term_of(my $now = $cluster->wait_leader(@pair)) < $term)
+	{
+		my ($next) = grep { $_ ne $now } @pair;
+		$cluster->value($now, "SELECT raft_transfer_leadership('$next')");
+	}
+	return;
+}
 
-			while (term_of($now) < $term)
-			{
-				my ($next) = grep { $_ ne $now } @pair;
-				$cluster->value($now, "SELECT raft_transfer_leadership('$next')");
-				$now = $cluster->wait_leader(@pair);
-			}
-			return $now;
-		};
+foreach (
+	[ 0, 'a node whose term the group has used again stops, too' ],
+	[ 1, 'a node stops if the restored one has committed in a later term' ])
+{
+	my ($is_later, $property) = @$_;
+	my $marks = "marks$is_later";
 
-		$cluster->start_again($restored);
-		$lead->($leader, $restored);
-		$cluster->on_leader('CREATE TABLE marks AS SELECT 1 AS id', $leader, $restored);
-		$cluster->becomes([ $leader, $restored ], $marks, 1, 'two of three servers have a table');
-		$cluster->crash($leader, $restored);
-		RaftDirectory::set_back($node, $copy);
-		$cluster->start_again($restored, $away);
-		$lead->($restored, $away);
-		$cluster->on_leader($_, $restored, $away)
-		  foreach 'CREATE TABLE marks (id int)', ('INSERT INTO marks VALUES (2)') x 10;
-		$cluster->becomes([ $restored, $away ], $marks, 2, 'another majority has other rows');
-	});
-$cluster->halt($restored);
-$cluster->start_again($leader);
-all_fail(
-	[$leader],
-	'continued from an older state',
-	'a node whose term the group has used again stops, too');
+	$leader = $cluster->leader;
+	($restored, $away) = $cluster->others($leader);
+	$node = $cluster->node($restored);
+	$cluster->catch_up;
+	$cluster->halt($away, $restored);
+	$copy = RaftDirectory::copy($node->data_dir, $node->data_dir . ".$marks");
 
-$cluster->start_again($restored);
-$cluster->empty($leader);
-$cluster->start_again($leader);
-$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
-$cluster->settle;
+	# We stay with the main group, whose terms we can steer.
+	$cluster->in_database(
+		postgres => sub {
+			my $term = term_of($leader) + 3;
+
+			$cluster->start_again($restored);
+			reach_term($term, $leader, $restored);
+			$cluster->on_leader("CREATE TABLE $marks AS SELECT 1 AS id", $leader, $restored);
+			$cluster->wait_for($_, "TABLE $marks") foreach $leader, $restored;
+			$cluster->crash($leader, $restored);
+			RaftDirectory::set_back($node, $copy);
+			$cluster->start_again($restored, $away);
+			reach_term($term + 3 * $is_later, $restored, $away);
+			$cluster->on_leader($_, $restored, $away)
+			  foreach "CREATE TABLE $marks (id int)", ("INSERT INTO $marks VALUES (2)") x 10;
+			$cluster->wait_for($_, "SELECT count(*) = 10 FROM $marks") foreach $restored, $away;
+
+			# After a restart, the other server does not remember that it has had a majority.
+			$cluster->halt($restored, $away);
+			$cluster->start_again($is_later ? $restored : $away, $leader);
+			$cluster->becomes([$leader],
+				q{SELECT state = 'failed' AND reason ~ 'from an older state' FROM raft_state()},
+				't', $property);
+		});
+	$cluster->start_again($is_later ? $away : $restored);
+	$cluster->empty($leader);
+	$cluster->start_again($leader);
+	$cluster->in_database($_, sub { $cluster->wait_members($cluster->names) }) foreach @databases;
+	$cluster->settle;
+}
 
 # --- a majority returns after raft_recover() ---
 

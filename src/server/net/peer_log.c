@@ -76,11 +76,13 @@ yield_to(const RaftCaller *caller)
 static void
 yield_to_majority(const RaftCaller *caller)
 {
+	RaftGroup  *group = raft_group_require();
+	bool		had_quorum = caller->intro.committed.term > raft_group_term(group);
 	RaftGroupStatus status;
 
 	/* If we have a majority ourselves, the caller is a copy that only remembers having had one. */
-	raft_group_get_status(raft_group_require(), &status);
-	if (caller->intro.has_quorum && !status.has_lasting_quorum)
+	raft_group_get_status(group, &status);
+	if ((caller->intro.has_quorum || had_quorum) && !status.has_lasting_quorum)
 		yield_to(caller);
 }
 

@@ -171,7 +171,7 @@ drop($leader, 'standby');
 my $copy = PostgreSQL::Test::Cluster->new('copy');
 $cluster->node($leader)->backup('rewound');
 $copy->init_from_backup($cluster->node($leader), 'rewound', has_streaming => 1);
-$copy->append_conf('postgresql.conf', 'wal_log_hints = on');
+$copy->append_conf('postgresql.conf', "wal_log_hints = on\nwal_keep_size = 1GB");
 $copy->start;
 $copy->promote;
 $copy->stop;

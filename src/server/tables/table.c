@@ -258,6 +258,12 @@ static Oid	cached_schema = InvalidOid;
 /* Likewise the results of table_oid(), in the order of all_tables. */
 static Oid	cached_tables[lengthof(all_tables)];
 
+/*
+ * Some relations that are not ours, each at its OID modulo the size.  Each write asks several
+ * times.
+ */
+static Oid	cached_others[61];
+
 /* Clears the cached OIDs.  This is the syscache invalidation callback for pg_namespace and pg_class. */
 static void
 forget_oids(Datum arg, RaftSysCacheId cache, uint32 hash)
@@ -265,6 +271,7 @@ forget_oids(Datum arg, RaftSysCacheId cache, uint32 hash)
 	if (cache == NAMESPACEOID)
 		cached_schema = InvalidOid;
 	memset(cached_tables, 0, sizeof(cached_tables));
+	memset(cached_others, 0, sizeof(cached_others));
 }
 
 /*
@@ -309,11 +316,17 @@ raft_has_version_1_1(void)
 const RaftTable *
 raft_table_find(Oid relation)
 {
-	Oid			schema = get_rel_namespace(relation);
+	Oid		   *other = &cached_others[relation % lengthof(cached_others)];
+	Oid			schema;
 	const char *name;
 
-	if (!OidIsValid(schema) || schema != own_schema())
+	if (*other == relation || !OidIsValid(schema = get_rel_namespace(relation)))
 		return NULL;
+	if (schema != own_schema())
+	{
+		*other = relation;
+		return NULL;
+	}
 	name = get_rel_name(relation);
 	for (int i = 0; name != NULL && i < (int) lengthof(all_tables); i++)
 	{

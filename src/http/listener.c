@@ -236,6 +236,7 @@ start_daemon(int fd)
 							  MHD_OPTION_NOTIFY_CONNECTION, note_connection, NULL,
 							  MHD_OPTION_CONNECTION_LIMIT, (unsigned int) (max_clients + SPARE_CLIENTS),
 							  MHD_OPTION_CONNECTION_TIMEOUT, (unsigned int) CLIENT_TIMEOUT_S,
+							  MHD_OPTION_STRICT_FOR_CLIENT, -1, /* a check needs no Host */
 							  MHD_OPTION_END);
 	if (daemon == NULL)
 		ereport(ERROR,

@@ -284,7 +284,12 @@ raft_http_respond(struct MHD_Connection *connection, const char *method, const c
 {
 	bool		is_options = strcmp(method, MHD_HTTP_METHOD_OPTIONS) == 0;
 
-	/* Like Patroni, we ignore a final slash. */
+	/*
+	 * Like Patroni, we ignore a final slash, and the second one at the start that vip-manager
+	 * sends.
+	 */
+	while (path[0] == '/' && path[1] == '/')
+		path++;
 	if (strlen(path) > 1 && pg_str_endswith(path, "/"))
 		path = pnstrdup(path, strlen(path) - 1);
 	if (!is_options && strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)

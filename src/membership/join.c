@@ -348,7 +348,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	 * by which the new member has reached it.
 	 */
 	if (joining->is_known && raft_database_is_alone(MyDatabaseId) &&
-		strcmp(self->name, raft_node_name) == 0)
+		(strcmp(self->name, raft_node_name) == 0 || raft_follows_main_database()))
 	{
 		/*
 		 * Test that connection string now: a member that waits for its first Raft snapshot would

@@ -67,7 +67,8 @@ extern Datum raft_listed_members(void);
 /*
  * Parses raft_pg.members into *members, and sets the name, node id and group id in *row that the
  * member "name" would have in a new group of these members.  NULL stands for raft_pg.node.  Raises
- * an ERROR if the setting is invalid or does not list that member.
+ * an ERROR if the setting is invalid or does not list that member.  In a database that follows the
+ * main group, the only member is this server, as that group knows it.
  */
 extern void raft_describe_listed(const char *name, RaftNodeRow *row, RaftGivenMembers *members);
 

@@ -8,7 +8,9 @@
 -- What a client or role has set hides the server's value.  What raft_pg forces on the session
 -- of another member leaves it in reset_val.  This function hides search_path, and a follower
 -- has its own default_transaction_read_only.
-SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN raft.conceal_secret(s.name, s.reset_val)
+SELECT 'setting', s.name,
+       CASE WHEN s.name !~ '_libraries$|^raft_pg[.](members|databases|[a-z]+_roles)$'
+           THEN raft.conceal_secret(s.name, s.reset_val)
            ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), E'\\s*,\\s*')) END
     FROM pg_settings s
     WHERE (s.source IN ('default', 'environment variable', 'configuration file', 'command line',

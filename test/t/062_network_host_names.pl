@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use IO::Socket::INET;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftPreload;
@@ -54,6 +55,16 @@ ok($cluster->wait_leader, 'three servers that know each other by name form a gro
 ok($cluster->set_apply,   'a group whose members have host names takes commands');
 write_names('raft-c' => '0');
 $cluster->node($_)->safe_psql('postgres', 'SELECT raft_stop()') foreach qw(a b);
+
+# The first address of b takes connections, but never answers.
+my $silent = IO::Socket::INET->new(
+	LocalAddr => '127.0.0.2',
+	LocalPort => $cluster->proxy->port('b'),
+	Listen    => 5) or die "listen: $!";
+is( $cluster->value('a', q{SELECT state FROM pg_stat_raft_cluster WHERE node = 'b'}),
+	'stopped',
+	"a host's second address is asked if its first is silent");
+close $silent;
 $cluster->start_groups(qw(a b));
 ok($cluster->wait_leader(qw(a b)),
 	'one name of three cannot be resolved any more: the others elect a leader');

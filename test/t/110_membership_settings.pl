@@ -37,7 +37,7 @@ foreach my $case (
 }
 like(
 	($cluster->node('a')->psql('postgres', q{ALTER SYSTEM SET raft_pg.members = 'a b'}))[2],
-	qr/List syntax is invalid/,
+	qr/Separate the items by commas/,
 	'a value of raft_pg.members that is no list is refused');
 $cluster->configure(['a'], members => $cluster->list(@abc), member_options => 'password=x');
 ok( $cluster->wait_logged('a', qr/cannot start yet: .* contains a password/),

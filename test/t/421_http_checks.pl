@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use IO::Socket::INET;
 use RaftDatabases;
 use RaftExtra;
 use RaftHttp;
@@ -52,6 +53,14 @@ all_recover('the leader is the primary, and the others are replicas');
 
 is(join(', ', map { statuses($_, qw(/ /read-write /master /master/)) } $leader, $follower),
 	'200 200 200 200, 503 503 503 503', 'the other names of /primary mean the same, also with a final slash');
+is(join(' ', map { statuses($_, '//leader') } $leader, $follower),
+	'200 503', '//leader is /leader');
+
+my $socket = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $http->port($leader));
+print $socket "GET /leader HTTP/1.1\r\n\r\n";
+like(scalar <$socket>, qr{^HTTP/1.1 200 }, 'a check needs no Host header');
+close $socket;
+
 foreach my $method (qw(HEAD OPTIONS))
 {
 	my @responses = map { $http->request($_, '/primary', method => $method) } $leader, $follower;

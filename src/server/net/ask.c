@@ -11,7 +11,7 @@
  * the same connection string, and therefore the same credentials, as the stream.  So
  * the result is up to date and comes from the member itself, whatever the state of the
  * streams.  There is one deadline for all members together: however many of them are
- * dead, paused or behind a firewall, we wait for it only once.
+ * dead, paused or behind a firewall, we wait for it only once for each address of a host.
  *
  *-------------------------------------------------------------------------
  */
@@ -295,6 +295,18 @@ send_query(Question *question)
 	question->wants = WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE;
 }
 
+/* Gives up the address that is being tried, and starts on the host's next one, if it has one. */
+static bool
+try_next_address(Asking *asking, Question *question)
+{
+	if (question->address + 1 >= question->addresses.n)
+		return false;
+	question->address++;
+	close_connection(question);
+	connect_member(asking, question);
+	return true;
+}
+
 /*
  * Continues to connect with PQconnectPoll(), and sends the query once connected.  After a failure,
  * tries the host's next address, or marks the member as failed if there is none.
@@ -314,13 +326,7 @@ advance_connecting(Asking *asking, Question *question)
 			send_query(question);
 			break;
 		default:
-			if (question->address + 1 < question->addresses.n)
-			{
-				question->address++;
-				close_connection(question);
-				connect_member(asking, question);
-			}
-			else
+			if (!try_next_address(asking, question))
 				failed_to_connect(question);
 			break;
 	}
@@ -483,7 +489,10 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 	return true;
 }
 
-/* Marks the unfinished queries as failed, except those whose caller extends the timeout. */
+/*
+ * Marks the unfinished queries as failed, except those whose caller extends the timeout.  As in
+ * libpq, each address of a host has that time for a connection.
+ */
 static void
 time_out(Asking *asking, long waited_ms)
 {
@@ -491,6 +500,9 @@ time_out(Asking *asking, long waited_ms)
 	{
 		const RaftAnswer *answer = asking->questions[i].answer;
 
+		if (asking->questions[i].state == ASK_CONNECTING &&
+			try_next_address(asking, &asking->questions[i]))
+			continue;
 		if (asking->questions[i].state != ASK_DONE &&
 			!(answer->extends_timeout != NULL && answer->extends_timeout(answer->extends_timeout_arg)))
 		{

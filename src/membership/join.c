@@ -326,6 +326,30 @@ check_is_known(RaftGroup *group, RaftJoinRequest *joining)
 }
 
 /*
+ * If the group is full, removes the member whose place the joining server takes, which would
+ * otherwise stay until that server has caught up.  It has lost its log, so no majority could
+ * include it.
+ */
+static void
+make_room(RaftGroup *group, const RaftJoinRequest *joining, RaftTime deadline)
+{
+	const char *place = raft_conninfo_normalize(joining->conninfo, true);
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+
+	for (int i = 0; i < n && n >= raft_max_members; i++)
+	{
+		RaftMemberRequest removal = {.kind = RAFT_MEMBER_REMOVE,.name = members[i].name};
+
+		if (strcmp(raft_conninfo_normalize(members[i].conninfo, true), place) != 0)
+			continue;
+		raft_change_members(group, &removal, 1, deadline);
+		raft_await_change(group, &removal, deadline);
+		return;
+	}
+}
+
+/*
  * Checks the joining server, adds it to the group's configuration, and waits until that entry is
  * committed.  "self" is this node, the leader.  Returns the request, which has the new member's
  * node id and the random id for the log that it will create.
@@ -370,6 +394,7 @@ add_member(RaftGroup *group, RaftJoinRequest *joining, const RaftGroupMember *se
 	joining->conninfo = raft_checked_conninfo(joining->node, joining->conninfo);
 	version = check_way_back(joining->node, joining->conninfo, joining->number, joining->is_known);
 	check_major_version(joining, version);
+	make_room(group, joining, deadline);
 
 	list[0] = (RaftMemberRequest) {
 		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,

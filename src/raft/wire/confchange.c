@@ -112,13 +112,17 @@ check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n
 	return leaders > 0 ? RAFT_CONFCHANGE_NEEDED : RAFT_CONFCHANGE_NO_LEADER;
 }
 
+static bool
+has_same_name(const RaftMemberInfo *a, const RaftMemberInfo *b)
+{
+	return a->name_size == b->name_size && memcmp(a->name, b->name, a->name_size) == 0;
+}
+
 /* Returns true if these two descriptions of a member are the same in every respect. */
 static bool
 is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 {
-	return a->flags == b->flags &&
-		a->name_size == b->name_size && a->conninfo_size == b->conninfo_size &&
-		memcmp(a->name, b->name, a->name_size) == 0 &&
+	return a->flags == b->flags && has_same_name(a, b) && a->conninfo_size == b->conninfo_size &&
 		memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
 }
 
@@ -185,24 +189,51 @@ raft_confchange_is_under_way(const RaftConfig *active)
 	return false;
 }
 
-/* Returns true if the future voters have caught up, so that the group need not wait for them. */
+/* Returns true if this member is to become a voter, and is close enough behind the leader. */
 static bool
-have_caught_up(const RaftStatus *leader)
+may_vote(const RaftStatus *leader, const RaftMemberInfo *member)
 {
 	for (uint32_t i = 0; i < leader->n_peers; i++)
-		if ((leader->peers[i].flags & RAFT_MEMBER_JOINING) != 0 && !leader->peers[i].keeps_up)
-			return false;
-	return true;
+		if (leader->peers[i].id == member->id)
+			return (member->flags & RAFT_MEMBER_JOINING) != 0 && leader->peers[i].keeps_up;
+	return (member->flags & RAFT_MEMBER_JOINING) != 0;
+}
+
+/*
+ * Returns true if the joint configuration can follow now.  A future voter need not wait for a
+ * slower one.  But that configuration cannot put off a removal, so then enough must take the
+ * leavers' places.
+ */
+static bool
+may_enter_joint(const RaftStatus *leader, const RaftMembers *active)
+{
+	uint32_t	ready = 0;
+	uint32_t	behind = 0;
+	uint32_t	leaving = 0;
+
+	for (const RaftMemberInfo *member = active->item; member < active->item + active->n; member++)
+	{
+		bool		is_lost = false;
+
+		/* A member whose name a later one has taken has lost its log, and counts for nothing. */
+		for (const RaftMemberInfo *later = member + 1; later < active->item + active->n; later++)
+			is_lost = is_lost || has_same_name(member, later);
+		ready += may_vote(leader, member);
+		behind += (member->flags & RAFT_MEMBER_JOINING) != 0 && !may_vote(leader, member);
+		leaving += (member->flags & RAFT_MEMBER_LEAVING) != 0 && !is_lost;
+	}
+	return behind == 0 || (ready > 0 && ready >= leaving);
 }
 
 /* Returns the flags that a member gets in the joint configuration. */
 static uint8_t
-joint_kind(uint8_t flags)
+joint_kind(const RaftStatus *leader, const RaftMemberInfo *member)
 {
+	uint8_t		flags = member->flags;
 	uint8_t		stays = flags & (RAFT_MEMBER_WITNESS | RAFT_MEMBER_LEARNER);
 
 	if ((flags & RAFT_MEMBER_JOINING) != 0)
-		return RAFT_MEMBER_VOTER | (flags & RAFT_MEMBER_WITNESS);
+		return may_vote(leader, member) ? RAFT_MEMBER_VOTER | (flags & RAFT_MEMBER_WITNESS) : flags;
 	if ((flags & RAFT_MEMBER_LEAVING) != 0)
 		return RAFT_MEMBER_OUTGOING | stays;
 	if ((flags & RAFT_MEMBER_VOTER) != 0)
@@ -224,17 +255,19 @@ raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active, Raf
 	bool		joint = false;
 
 	if (!leader->may_configure || !leader->config->identified ||
-		!raft_confchange_is_under_way(leader->config) || !have_caught_up(leader))
+		!raft_confchange_is_under_way(leader->config))
 		return false;
 	for (uint32_t i = 0; i < active->n; i++)
 		joint = joint || (active->item[i].flags & RAFT_MEMBER_OUTGOING) != 0;
+	if (!joint && !may_enter_joint(leader, active))
+		return false;
 	next->n = 0;
 	next->highest_id = active->highest_id;
 	for (uint32_t i = 0; i < active->n; i++)
 	{
 		RaftMemberInfo member = active->item[i];
 
-		member.flags = joint ? kind_after_joint(member.flags) : joint_kind(member.flags);
+		member.flags = joint ? kind_after_joint(member.flags) : joint_kind(leader, &member);
 		if (member.flags != 0)
 			next->item[next->n++] = member;
 	}

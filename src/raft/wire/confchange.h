@@ -14,7 +14,8 @@
  *		a V			b V						  d V			as soon as that is committed
  *
  * So a change survives the leader and the client that started it.  It can be replaced by
- * another one while it waits for a member to catch up.
+ * another one while it waits for a member to catch up.  Of several joining members, each gets its
+ * vote in a joint configuration of its own, in which the slower ones remain L+joining.
  *
  *-------------------------------------------------------------------------
  */

@@ -18,6 +18,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/xact.h"
 #include "commands/dbcommands.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
@@ -26,6 +27,7 @@
 #include "server/net/environment.h"
 #include "server/net/peer.h"
 #include "server/net/stream_error.h"
+#include "server/tables/node.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
@@ -91,12 +93,37 @@ wait_for_guess(void)
 }
 
 /*
+ * Returns true if this is the log of the member whose place this node has taken.  The others dial
+ * that member at our address until they have a configuration without it.
+ */
+static bool
+is_former_log(uint64 log_id)
+{
+	RaftGroupMember *members;
+	RaftNodeRow row;
+	int			n = !IsTransactionState() || !raft_node_row_read(&row) ? 0 :
+		raft_group_decode_members((const uint8 *) VARDATA(row.bootstrap),
+								  VARSIZE(row.bootstrap) - VARHDRSZ, &members);
+
+	for (int i = 0; i < n; i++)
+	{
+		if (members[i].log_id == log_id)
+			return members[i].id < row.node_id && strcmp(members[i].name, row.node) == 0;
+	}
+	return false;
+}
+
+/*
  * Raises the error for node "name", which has not proved that it is a member.  log_id is what it
  * has sent as the ID of our log; unless that is 0 (none), first sleeps to make guessing slow.
  */
 static void
 refuse_unproven(const char *name, uint64 log_id)
 {
+	if (log_id != 0 && is_former_log(log_id))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("stream of node \"%s\" is for the member that this one has replaced", name)));
 	if (log_id != 0)
 		wait_for_guess();
 	ereport(ERROR,

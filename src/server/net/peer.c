@@ -171,6 +171,14 @@ find_member(const RaftMemberInfo *members, uint32 n_members, RaftNodeId id)
 	return NULL;
 }
 
+/* Returns true if the configuration has exactly this connection string for the member. */
+static bool
+has_conninfo(const RaftMemberInfo *member, const char *conninfo)
+{
+	return strlen(conninfo) == member->conninfo_size &&
+		memcmp(conninfo, member->conninfo, member->conninfo_size) == 0;
+}
+
 static void
 configure_member(RaftPeers *peers, const RaftMemberInfo *member, RaftTime now)
 {
@@ -210,14 +218,23 @@ raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members, uint32 n_m
 	{
 		RaftLink   *link = &peers->links[i];
 
-		if (link->guest || find_member(members, n_members, link->id) != NULL)
+		if (find_member(members, n_members, link->id) != NULL)
 			continue;
+		link->wanted = link->guest ? link->wanted : now;
 		link->guest = true;
-		link->wanted = now;
+
+		/* A former member need not hear of its removal if another one has its address. */
+		link->is_replaced = false;
+		for (uint32 m = 0; m < n_members; m++)
+			link->is_replaced |= has_conninfo(&members[m],
+											  link->conninfos[RAFT_CONNINFO_CONFIGURED]);
+		if (link->is_replaced)
+			link->wanted = 0;
 	}
 	for (uint32 m = 0; m < n_members; m++)
 	{
-		if (&members[m] != self)
+		/* The member whose place this node has taken had our address. */
+		if (self == NULL || !has_conninfo(&members[m], peers->self_conninfo))
 			configure_member(peers, &members[m], now);
 	}
 }
@@ -306,7 +323,7 @@ raft_peer_send(RaftPeers *peers, const RaftMessage *message, const void *records
 
 	if (link == NULL)
 		return false;
-	if (link->guest)
+	if (link->guest && !link->is_replaced)
 		raft_link_want(link, raft_now());
 
 	/*

@@ -286,6 +286,36 @@ change_waits(Sim *sim)
 			  "it continues all the same");
 }
 
+/* A new member votes as soon as it has caught up, unless a removal needs a slower one too. */
+static void
+change_promotes_each(Sim *sim)
+{
+	Group		group = begin(sim, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, V)}, 3);
+	RaftMemberInfo wanted[] = {info(1, V), info(2, V), info(0, V), info(0, V)};
+	RaftStatus *status = &group.solo.status;
+	RaftMembers swap;
+	RaftMembers next;
+
+	(void) raft_confchange_begin(&group.members, wanted, 4, &next);
+	sim_check(sim, !is_refused(&group, &next), "the request is refused");
+	for (int round = 0; round < 2; round++)
+		replicate_to(&group, 1 << 2 | 1 << 4);
+
+	swap = group.members;
+	for (uint32_t i = 0; i < swap.n; i++)
+		swap.item[i].name = &"abcde"[i];
+	swap.item[1].flags |= RAFT_MEMBER_LEAVING;
+	sim_check(sim, !raft_confchange_advance(status, &swap, &next), "one voter replaces two");
+
+	sim_check(sim, raft_confchange_advance(status, &group.members, &next) &&
+			  next.item[2].flags == O && next.item[3].flags == V &&
+			  next.item[4].flags == (L | RAFT_MEMBER_JOINING), "the fast one does not vote alone");
+	sim_check(sim, !is_refused(&group, &next), "the joint configuration is refused");
+	replicate_to(&group, 1 << 2 | 1 << 4);
+	sim_check(sim, raft_confchange_advance(status, &group.members, &next) && next.n == 4 &&
+			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the slow one holds up the change");
+}
+
 /* Impossible changes are refused, each with its reason. */
 static void
 change_refused(Sim *sim)
@@ -616,6 +646,7 @@ const SimTest confchange_tests[] = {
 	{"change_any_to_any", "unit", 0, 0, change_any_to_any},
 	{"ids_keep_apart", "unit", 0, 1, ids_keep_apart},
 	{"change_waits", "unit", 0, 1, change_waits},
+	{"change_promotes_each", "unit", 0, 1, change_promotes_each},
 	{"change_refused", "unit", 0, 1, change_refused},
 	{"change_full", "unit", 0, 1, change_full},
 	{"change_judged", "unit", 0, 1, change_judged},

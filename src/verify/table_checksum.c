@@ -68,7 +68,7 @@ RaftChecksum
 raft_checksum(Oid table)
 {
 	RaftChecksum sum = {0};
-	RaftHistoricScan *scan = raft_historic_scan_begin(table);
+	RaftHistoricScan *scan = raft_historic_scan_begin(table, NULL);
 	TupleDesc	descriptor = RelationGetDescr(raft_historic_scan_relation(scan));
 	Column	   *columns = palloc(sizeof(Column) * Max(descriptor->natts, 1));
 	int			n = find_columns(descriptor, columns);

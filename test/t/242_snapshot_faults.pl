@@ -238,6 +238,37 @@ $cluster->node($other)->safe_psql('postgres', 'ALTER SYSTEM RESET raft_pg.snapsh
 $cluster->node($other)->reload;
 $cluster->wait_leader;
 
+# --- the source reads many pages without a row ---
+
+$cluster->define(
+	q{CREATE TABLE history (id int, note char(900)) WITH (fillfactor = 10);
+	INSERT INTO history SELECT generate_series(1, 250), ''});
+$cluster->define('DELETE FROM history WHERE id < 250');
+$cluster->execute($other, $_)
+  foreach q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '5s'}, 'SELECT pg_reload_conf()';
+$cluster->catch_up;
+
+# We let the source take one step in a second and a half, for longer than the timeout.
+my $source = RaftInjection->new($cluster, $leader);
+my @gaps   = qw(odd_gap even_gap);
+
+$source->set($gaps[0], 'wait');
+$client = start_repair();
+foreach (1 .. 5)
+{
+	$source->wait_reached($gaps[0]);
+	sql($other, 'SELECT pg_sleep(1.5)');
+	$source->set($gaps[1], 'wait');
+	$source->clear($gaps[0]);
+	@gaps = reverse @gaps;
+}
+$source->clear(@gaps);
+is($client->answer->{error}{M}, undef, 'a snapshot outlasts a long stretch of dead rows');
+$cluster->execute($other, $_)
+  foreach 'ALTER SYSTEM RESET raft_pg.snapshot_timeout', 'SELECT pg_reload_conf()';
+$cluster->define('DROP TABLE history');
+$spoiled = spoil();
+
 # --- nobody wants it any more ---
 
 sub snapshot_workers

@@ -24,6 +24,7 @@
 #include "replication/snapshot/deferred_unlink.h"
 #include "storage/lmgr.h"
 #include "util/forced_settings.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/table_storage.h"
 #include "util/threshold.h"
@@ -171,15 +172,17 @@ struct RaftHistoricScan
 	BlockNumber next_page;		/* next page to read; InvalidBlockNumber after the last */
 	MemoryContext context;		/* holds "rows" */
 	List	   *rows;			/* copies (HeapTuple) of the rows on the pages read last */
+	void		(*after_pages) (void);
 	int			next_row;		/* position in "rows" of the next row to return */
 };
 
 RaftHistoricScan *
-raft_historic_scan_begin(Oid table)
+raft_historic_scan_begin(Oid table, void (*after_pages) (void))
 {
 	Snapshot	snapshot = raft_historic_snapshot();
 	RaftHistoricScan *scan = palloc0(sizeof(RaftHistoricScan));
 
+	scan->after_pages = after_pages;
 	scan->table = table_open(table, AccessShareLock);
 	raft_storage_check_complete(scan->table);
 	scan->is_heap = scan->table->rd_tableam == GetHeapamTableAmRoutine();
@@ -245,6 +248,10 @@ raft_historic_scan_next(RaftHistoricScan *scan)
 		if (scan->next_page == InvalidBlockNumber)
 			return NULL;
 		read_pages(scan);
+		if (scan->rows == NIL && scan->next_page != InvalidBlockNumber)
+			raft_injection_point(scan->next_page / PAGES_PER_LOCK % 2 ? "odd_gap" : "even_gap");
+		if (scan->after_pages != NULL)
+			scan->after_pages();
 	}
 	return ExecStoreHeapTuple(list_nth(scan->rows, scan->next_row++), scan->slot, false);
 }

@@ -51,7 +51,8 @@ extern Snapshot raft_historic_snapshot(void);
  */
 typedef struct RaftHistoricScan RaftHistoricScan;
 
-extern RaftHistoricScan *raft_historic_scan_begin(Oid table);
+/* "after_pages", unless it is NULL, is called whenever a few pages have been read. */
+extern RaftHistoricScan *raft_historic_scan_begin(Oid table, void (*after_pages) (void));
 extern Relation raft_historic_scan_relation(const RaftHistoricScan *scan);
 extern TupleTableSlot *raft_historic_scan_next(RaftHistoricScan *scan); /* NULL after last row */
 extern void raft_historic_scan_end(RaftHistoricScan *scan);

@@ -12,11 +12,15 @@
  */
 #include "raft_pg.h"
 
+/* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
+#undef ENABLE_GSS
+
 #include "access/relation.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_largeobject_metadata.h"
 #include "funcapi.h"
+#include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/builtins/xids.h"
@@ -34,6 +38,7 @@
 #include "server/tables/applied.h"
 #include "server/tables/large_object_rows.h"
 #include "storage/ipc.h"
+#include "tcop/tcopprot.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "util/result.h"
@@ -444,6 +449,26 @@ end_reading(Datum argument)
 }
 
 /*
+ * Sends the client a message each second, so that it does not time out while we read pages that
+ * have few visible rows.  libpq takes a ParameterStatus at any time, and does not show it.
+ */
+static void
+show_progress(void)
+{
+	static RaftTime next;
+	StringInfoData message;
+
+	if (whereToSendOutput != DestRemote || raft_now() < next)
+		return;
+	next = raft_deadline_in(1000);
+	pq_beginmessage(&message, 'S');
+	pq_sendstring(&message, RAFT_EXTENSION ".is_reading");
+	pq_sendstring(&message, "on");
+	pq_endmessage(&message);
+	(void) pq_flush();
+}
+
+/*
  * Checks that the current user may take a Raft snapshot, begins a scan of the table or materialized
  * view "oid" for raft.stored_rows(), and returns the scan's state.  Appends the description of the
  * relation's columns to "batch", the first bytea that will be returned.
@@ -458,7 +483,7 @@ begin_reading(Oid oid, StringInfo batch)
 		ereport(ERROR,
 				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
 				 errmsg("relation %u is not a table or materialized view", oid)));
-	reading->scan = raft_historic_scan_begin(oid);
+	reading->scan = raft_historic_scan_begin(oid, show_progress);
 	reading->codecs = raft_layout_columns(raft_historic_scan_relation(reading->scan), NULL, batch);
 	return reading;
 }

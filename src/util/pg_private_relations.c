@@ -144,6 +144,8 @@ raft_sequence_initialize(Relation sequence)
 		elog(ERROR, "cache lookup failed for sequence %u", sequence->rd_id);
 	values[0] = Int64GetDatum(((Form_pg_sequence) GETSTRUCT(definition))->seqstart);
 	tuple = heap_form_tuple(RelationGetDescr(sequence), values, nulls);
+	tuple->t_data->t_infomask &= ~HEAP_XACT_MASK;	/* it is no longer a datum */
+	tuple->t_data->t_infomask2 &= ~HEAP2_XACT_MASK;
 	HeapTupleHeaderSetXmin(tuple->t_data, FrozenTransactionId);
 	HeapTupleHeaderSetXmax(tuple->t_data, InvalidTransactionId);
 	HeapTupleHeaderSetCmin(tuple->t_data, FirstCommandId);

@@ -117,9 +117,15 @@ note_caught_up(RaftNode *node, const RaftStatus *status, TimestampTz now)
 	RaftGroupStatus *out = &node->status;
 	bool		was_caught_up = node->is_caught_up;
 
+	/* After a pause of this process, the first messages that it reads are as old as that pause. */
+	if (node->published_at != 0 && node->now > node->published_at + raft_election_timeout())
+		node->resumed_at = node->now;
+	node->published_at = node->now;
+
 	out->leader_commit = Max(out->leader_commit, status->commit);
 	node->is_caught_up = status->has_quorum && raft_group_visible(node->group) >= out->leader_commit;
-	if (was_caught_up || node->is_caught_up)
+	if ((was_caught_up || node->is_caught_up) &&
+		(status->role == RAFT_LEADER || node->now >= node->resumed_at + raft_election_timeout()))
 		out->caught_up_at = now;
 }
 

@@ -294,6 +294,9 @@ is(sql($leader, $last), $index, 'statements without an effect stay out of the lo
 
 # --- refusals ---
 
+like(error_of($leader, $_), qr/^0A000/, "the bootstrap superuser's privileges stay: $_")
+  foreach 'GRANT SET ON PARAMETER jit TO CURRENT_USER WITH GRANT OPTION',
+  'REVOKE ALL ON PARAMETER track_functions FROM CURRENT_USER';
 like(error_of($follower, q{ALTER ROLE "r app" PASSWORD 'refused clear text'}),
 	qr/leader/, 'a follower refuses role statements, even from a superuser');
 like(error_of($follower, 'ALTER DATABASE postgres SET jit = off'),

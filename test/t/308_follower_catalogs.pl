@@ -76,6 +76,10 @@ lead(
 		RETURN (SELECT string_agg(md5(i::text), '') FROM generate_series(1, n / 32) i);
 	CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'});
 
+lead('CREATE SEQUENCE untouched');
+is(follow(q{SELECT count(*) FROM verify_heapam('untouched')}),
+	0, "amcheck finds nothing in a follower's new sequence");
+
 # --- catalogs and columns that are local ---
 
 lead(

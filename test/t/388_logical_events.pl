@@ -128,7 +128,7 @@ $cluster->define(
 	SET LOCAL ROLE writer;
 	CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE audit (id int); CREATE TABLE watched (id int);
 	CREATE TABLE audited (id int); CREATE TABLE cleared (id int); CREATE TABLE doomed (id int);
-	CREATE TABLE keyless (id int, filler text);
+	CREATE TABLE keyless (id int, filler text); CREATE UNLOGGED TABLE staging (id int);
 	CREATE TABLE renamed (id int); CREATE TABLE indexed (id int); CREATE TABLE empty (id int) PARTITION BY LIST (id);
 	CREATE FUNCTION note() RETURNS boolean LANGUAGE sql AS 'INSERT INTO audit VALUES (0) RETURNING false';
 	CREATE FUNCTION noting() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM note(); RETURN new; END';
@@ -157,6 +157,8 @@ my %alike   = (
 	  'INSERT INTO outbox VALUES (10000); DELETE FROM outbox WHERE id = 10000',
 	'rows beside a temporary table' =>
 	  'CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT 7 id; INSERT INTO audit TABLE scratch',
+	'rows from an unlogged table that is emptied' =>
+	  'TRUNCATE staging; INSERT INTO staging VALUES (8); INSERT INTO audit TABLE staging',
 	'rows of a trigger'      => 'INSERT INTO audited VALUES (1), (2)',
 	'TRUNCATE'               => 'TRUNCATE cleared; INSERT INTO cleared VALUES (1)',
 	'rows after DDL'         => 'ALTER TABLE audit ADD note text; INSERT INTO audit VALUES (1)',

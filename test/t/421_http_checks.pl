@@ -100,6 +100,18 @@ $http->becomes(sub { statuses($follower, map { "/replica?$_" } qw(lag=10MB lag=1
 	'503 200 503', 'the lag includes the rows that a large transaction has sent ahead');
 $reader->close;
 
+$http->becomes(sub { statuses($follower, '/replica?lag=0') }, '200', 'the replica catches up');
+$reader = $cluster->client($follower);
+$reader->run('BEGIN', 'SELECT FROM stock');
+$cluster->pause($follower);
+run($leader, 'TRUNCATE stock');
+run($leader, q{SELECT pg_sleep_for(current_setting('raft_pg.election_timeout')::interval + '4s')});
+$cluster->resume($follower);
+$http->becomes(sub { statuses($follower, '/replica') }, '200', 'a replica returns after a pause');
+is(statuses($follower, '/replica?lag=4s'), '503', 'its lag includes the time of that pause');
+$reader->close;
+all_recover('the group recovers from the pause');
+
 # --- a server hangs, or is cut off ---
 
 my $postmaster = $cluster->node($leader)->{_pid};

@@ -9,8 +9,10 @@
 
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
+#include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/differences.h"
+#include "server/instance/node_label.h"
 #include "util/catalog_rows.h"
 #include "utils/datum.h"
 #include "utils/syscache.h"
@@ -106,7 +108,16 @@ find_parts(const RaftSharedRows *rows, RaftRoleChanges *changes)
 	foreach_ptr(const RaftSharedRow, row, rows->of[RAFT_SHARED_PARAMETERS])
 	{
 		foreach_ptr(const AclItem, item, raft_changed_parameter_items(row))
+		{
+			if (item->ai_grantee == BOOTSTRAP_SUPERUSERID && OidIsValid(raft_roles_database()))
+				ereport(ERROR,
+						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						 errmsg("cannot change the privileges of role \"%s\" on a parameter",
+								GetUserNameFromId(BOOTSTRAP_SUPERUSERID, false)),
+						 errdetail("Each server's bootstrap superuser owns all its parameters."),
+						 errhint("Leave that role out.  A superuser has these privileges anyway.")));
 			note_object(changes, AuthIdRelationId, item->ai_grantee);
+		}
 	}
 }
 

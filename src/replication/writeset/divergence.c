@@ -30,8 +30,10 @@
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "replication/writeset/writeset.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
 #include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
 
 void		(*raft_divergence_hook) (TransactionId xid, int32 amount) = NULL;
 
@@ -120,6 +122,18 @@ raft_divergence_note_later_ddl(void)
 	has_later_ddl = true;
 }
 
+/* Returns false if this table was unlogged already when the current transaction began. */
+static bool
+may_have_been_logged(Oid table)
+{
+	Snapshot	before = raft_push_snapshot_at(GetCatalogSnapshot(RelationRelationId),
+											   FirstCommandId);
+	HeapTuple	row = raft_catalog_object(RelationRelationId, table, before);
+
+	PopActiveSnapshot();
+	return row == NULL || RAFT_FORM(pg_class, row)->relpersistence != RELPERSISTENCE_UNLOGGED;
+}
+
 /*
  * Returns true if our WAL may have rows of this relation that are not in the write set, or not in that
  * form.  The result is meaningful only if the transaction has written the relation.
@@ -136,8 +150,9 @@ has_unsent_rows(Oid oid)
 		result = true;			/* REFRESH resets the count of its rows */
 	else if (raft_count_decoded_rows(oid) > 0)
 		result = table->rd_createSubid != InvalidSubTransactionId || !raft_is_replicated(oid);
-	else						/* it may have been logged when the rows were written */
-		result = table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED && raft_has_new_file(table);
+	else
+		result = table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED &&
+			raft_has_new_file(table) && may_have_been_logged(oid);
 	RelationClose(table);
 	return result;
 }

@@ -5,6 +5,9 @@
 %{!?pgmajorversion:%global pgmajorversion 18}
 %{!?pginstdir:%global pginstdir /usr/pgsql-%{pgmajorversion}}
 
+# An older minor version may lack a symbol that the library has found in the headers.
+%{!?pgversion:%global pgversion %((%{pginstdir}/bin/pg_config --version 2>/dev/null || echo PostgreSQL %{pgmajorversion}) | cut -d ' ' -f 2)}
+
 Name:           %{sname}_%{pgmajorversion}
 Version:        1.1.0
 Release:        1%{?dist}
@@ -19,7 +22,7 @@ BuildRequires:  libmicrohttpd-devel
 BuildRequires:  make
 BuildRequires:  openssl-devel
 BuildRequires:  postgresql%{pgmajorversion}-devel
-Requires:       postgresql%{pgmajorversion}-server
+Requires:       postgresql%{pgmajorversion}-server >= %{pgversion}
 # raft_verify() checks indexes with amcheck.
 Recommends:     postgresql%{pgmajorversion}-contrib
 

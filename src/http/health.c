@@ -263,7 +263,8 @@ raft_http_health(void)
 	Oid			roles_database = raft_shared->roles_database;
 	bool		admits_sessions = postmaster.error == 0 && !RecoveryInProgress();
 
-	server->is_alive = !postmaster.running || raft_now() < probed_at + raft_election_timeout() - PROBE_INTERVAL;
+	server->is_alive = postmaster.error != ECONNABORTED &&
+		(!postmaster.running || raft_now() < probed_at + raft_election_timeout() - PROBE_INTERVAL);
 	foreach_group(group)
 	{
 		RaftNodeHealth *node;

@@ -31,6 +31,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/fd.h"
+#include "util/catalog_rows.h"
 #include "util/disk_reserve.h"
 #include "util/thread.h"
 #include "utils/varlena.h"
@@ -41,11 +42,14 @@
  */
 #define MIN_FREE_BYTES		(64 * BLCKSZ)
 
-/*
- * How long a new backend waits for its client's first byte or end of file, to tell whether the
- * connection is only the node worker's test of the postmaster, which is not logged.
- */
+/* How long a new backend waits for its client's first bytes, to recognize the probe of logins. */
 #define RECOGNIZE_MS		100
+
+/* The probe of logins gives this name for its role and its database. */
+#define PROBE_USER			"raft_pg probe"
+
+/* The startup packet of that probe, after its length: protocol 3.0, and the name. */
+static const char probe_startup[] = "\0\3\0\0user\0" PROBE_USER "\0";
 
 /*
  * Writes a block to a new file in the probe's directory.  Returns 0 or an errno, which is ENOSPC if
@@ -153,28 +157,59 @@ connect_to(int family, const char *host, const char *service)
 }
 
 /*
- * Connects to the postmaster, sends nothing, and waits until the other end is closed.  Returns 0, or EAGAIN if the
- * postmaster could not fork.
+ * Judges the messages that a backend has sent to the probe of logins.  Returns 0 if it has got as
+ * far as the authentication, or has refused us for a reason that says nothing against this server.
+ */
+static int
+judge_login(const char *reply, size_t size)
+{
+	static const char *const harmless[] = {"28000", "28P01", "53300", "57P01", "57P03"};
+
+	if (size > 0 && reply[0] == 'R')
+		return 0;
+
+	/* report_fork_failure_to_client() sends a text where any other message has its length. */
+	if (size > 1 && reply[1] != '\0')
+		return EAGAIN;
+	for (const char *field = reply + 5; field < reply + size; field += strlen(field) + 1)
+	{
+		for (size_t i = 0; field[0] == PG_DIAG_SQLSTATE && i < lengthof(harmless); i++)
+		{
+			if (strcmp(field + 1, harmless[i]) == 0)
+				return 0;
+		}
+	}
+	return ECONNABORTED;
+}
+
+/*
+ * Begins a login without credentials, and waits until the other end is closed.  Returns 0, EAGAIN
+ * if the postmaster could not fork, or ECONNABORTED if the new backend has failed.
  *
- * The new backend exits silently in ProcessStartupPacket(), before it is authenticated or counts
- * against max_connections.  So only report_fork_failure_to_client() sends us anything.  We also return 0 if we
- * cannot connect, which proves nothing: somebody may have removed the socket file.
+ * That backend attaches to shared memory and reads the catalogs, like any other, and then ends in
+ * raft_probe_end_login().  We also return 0 if we cannot connect, which proves nothing: somebody
+ * may have removed the socket file.
  */
 static int
 probe_postmaster(const RaftProbe *probe)
 {
 	int			fd = probe->path == NULL ? -1 : connect_to(AF_UNIX, NULL, probe->path);
 	char		port[16];
-	char		byte;
-	bool		has_failed;
+	char		buffer[1024] = {0, 0, 0, sizeof(uint32) + sizeof(probe_startup)};
+	size_t		size = 0;
+	ssize_t		n;
 
 	snprintf(port, sizeof(port), "%d", PostPortNumber);
 	if (fd < 0 && (probe->host == NULL || (fd = connect_to(AF_UNSPEC, probe->host, port)) < 0))
 		return 0;
+	memcpy(buffer + sizeof(uint32), probe_startup, sizeof(probe_startup));
+	(void) send(fd, buffer, buffer[3], 0);
 	(void) shutdown(fd, SHUT_WR);
-	has_failed = read(fd, &byte, 1) == 1;
+	while ((n = read(fd, buffer + size, sizeof(buffer) - 1 - size)) > 0)
+		size += n;
 	close(fd);
-	return has_failed ? EAGAIN : 0;
+	buffer[size] = '\0';
+	return judge_login(buffer, size);
 }
 
 /* The body of a probe's thread. */
@@ -186,7 +221,8 @@ run_probe(void *arg)
 	switch (probe->kind)
 	{
 		case RAFT_PROBE_POSTMASTER:
-			probe->error = probe_postmaster(probe);
+			/* One login can fail because somebody has terminated all backends. */
+			probe->error = probe_postmaster(probe) == 0 ? 0 : probe_postmaster(probe);
 			break;
 		case RAFT_PROBE_DIRECTORY:
 			probe->error = write_block(probe);
@@ -233,28 +269,55 @@ raft_probe_start(RaftProbe *probe)
 	return error;
 }
 
+/* Returns true if this process has a client on this machine. */
+static bool
+has_local_client(void)
+{
+	const Port *port = MyProcPort;
+	struct sockaddr_storage mask;
+
+	return port != NULL && (port->raddr.addr.ss_family == AF_UNIX ||
+							(pg_sockaddr_cidr_mask(&mask, NULL, port->raddr.addr.ss_family) == 0 &&
+							 pg_range_sockaddr(&port->raddr.addr, &port->laddr.addr, &mask)));
+}
+
+/* Returns true if this process has read the startup packet of the probe of logins. */
+static bool
+serves_probe(void)
+{
+	return has_local_client() && MyProcPort->user_name != NULL &&
+		strcmp(MyProcPort->user_name, PROBE_USER) == 0;
+}
+
+void
+raft_probe_end_login(void)
+{
+	if (!serves_probe())
+		return;
+
+	/* Every login needs this catalog next, and may have to wait for its lock. */
+	(void) raft_find_database(PROBE_USER);
+	ereport(FATAL,
+			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
+			 errmsg("role name \"%s\" is reserved for raft_pg's test of logins", PROBE_USER)));
+}
+
 /*
- * Suppresses the "connection received" message of BackendInitialize() if the client is the node
- * worker's test of the postmaster, that is, if the client is on this machine and has closed its
- * side without sending a byte.  A real client sends its startup packet at once, so the check does
- * not delay it.
+ * BackendInitialize() logs "connection received" before it reads the startup packet, so we peek at
+ * that.  A real client sends its own at once, so the check does not delay it.
  */
 void
 raft_probe_filter_log(ErrorData *edata)
 {
 	static const char message[] = "connection received: ";
-	Port	   *port = MyProcPort;
-	struct sockaddr_storage mask;
-	char		byte;
+	char		packet[sizeof(uint32) + sizeof(probe_startup)];
 
-	if (port == NULL || edata->elevel != LOG || edata->message_id == NULL ||
-		strncmp(edata->message_id, message, strlen(message)) != 0)
-		return;
-	if (port->raddr.addr.ss_family != AF_UNIX &&
-		(pg_sockaddr_cidr_mask(&mask, NULL, port->raddr.addr.ss_family) != 0 ||
-		 !pg_range_sockaddr(&port->raddr.addr, &port->laddr.addr, &mask)))
-		return;
-	if (poll(&(struct pollfd) {.fd = port->sock,.events = POLLIN}, 1, RECOGNIZE_MS) == 1 &&
-		recv(port->sock, &byte, 1, MSG_PEEK) == 0)
+	if (serves_probe())
+		edata->output_to_server &= edata->elevel == PANIC;
+	else if (edata->elevel == LOG && edata->message_id != NULL &&
+			 strncmp(edata->message_id, message, strlen(message)) == 0 && has_local_client() &&
+			 poll(&(struct pollfd) {MyProcPort->sock, POLLIN, 0}, 1, RECOGNIZE_MS) == 1 &&
+			 recv(MyProcPort->sock, packet, sizeof(packet), MSG_PEEK) == sizeof(packet) &&
+			 memcmp(packet + sizeof(uint32), probe_startup, sizeof(probe_startup)) == 0)
 		edata->output_to_server = false;
 }

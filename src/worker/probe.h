@@ -16,7 +16,7 @@
 
 typedef enum RaftProbeKind
 {
-	RAFT_PROBE_POSTMASTER,		/* connects to the postmaster */
+	RAFT_PROBE_POSTMASTER,		/* begins a login */
 	RAFT_PROBE_DIRECTORY,		/* writes a file in a directory */
 	RAFT_PROBE_TABLESPACE,		/* writes a file in a tablespace, if the database uses it */
 	RAFT_PROBE_LISTING			/* reads the names in a directory */
@@ -40,7 +40,7 @@ typedef struct RaftProbe
 	atomic_bool running;
 	atomic_bool is_needed;		/* false for a tablespace that the database does not use */
 	atomic_int	error;			/* errno with which the probe's last finished thread failed; 0 = it
-								 * succeeded */
+								 * succeeded; ECONNABORTED = a login has failed */
 
 	/* the remaining fields are used only by the node worker, not by the probe's thread */
 	int64		started;		/* RaftAvailability.checks when the probe's thread last began */
@@ -65,10 +65,10 @@ extern void raft_probe_find_postmaster(RaftProbe *probe);
  */
 extern int	raft_probe_start(RaftProbe *probe);
 
-/*
- * For emit_log_hook: suppresses the messages of log_connections about the connections by which the node worker
- * tests the postmaster.
- */
+/* For ClientAuthentication_hook: raises FATAL if the client is the probe of logins. */
+extern void raft_probe_end_login(void);
+
+/* For emit_log_hook: keeps the messages about that probe's connections out of the server log. */
 extern void raft_probe_filter_log(ErrorData *edata);
 
 #endif							/* RAFT_PROBE_H */

@@ -321,12 +321,13 @@ execute_send(RaftNode *node, const RaftMessage *message)
 
 /*
  * Returns true if a session waits for the entries of this proposal event.  Returns false for
- * entries that the node worker has proposed itself: configurations, releases and padding.
+ * entries that the node worker has proposed itself: configurations, releases, padding and
+ * RAFT_ENTRY_AWAIT_ROLES.  That may also stand among the sessions' entries, but never last.
  */
 static bool
 has_proposer(const RaftEvent *event)
 {
-	return event->u.propose.entries[0].origin.serial != 0;
+	return event->u.propose.entries[event->u.propose.n_entries - 1].origin.serial != 0;
 }
 
 /* Executes RAFT_ACTION_PLACED: tells the proposing sessions the indexes of their entries. */

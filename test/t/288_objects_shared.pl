@@ -199,12 +199,14 @@ while_held(
 			'postgres', 'CREATE ROLE giver; CREATE ROLE taker;
 			GRANT SET ON PARAMETER jit TO giver WITH GRANT OPTION;
 			SET ROLE giver; GRANT SET ON PARAMETER jit TO taker');
-		execute('app',      'GRANT SELECT ON page TO giver, taker');
-		execute('app',      'REVOKE ALL ON page FROM giver, taker');
-		execute('postgres', 'REVOKE SET ON PARAMETER jit FROM giver CASCADE; DROP ROLE giver, taker');
+		execute('app', 'GRANT SELECT ON page TO giver, taker');
+		execute('app', 'REVOKE ALL ON page FROM giver, taker');
+		execute('postgres',
+			'REVOKE SET ON PARAMETER jit FROM giver CASCADE; DROP ROLE giver, taker');
 		catch_up($follower, 'postgres');
 	});
-all_show(without('(giver|taker)'), 'a placeholder role disappears although it is the grantor of another one');
+all_show(without('(giver|taker)'),
+	'a placeholder role disappears although it is the grantor of another one');
 
 # --- a change costs what it changes ---
 
@@ -291,7 +293,8 @@ $cluster->locally($leader, 'ALTER ROLE solo RENAME TO apart');
 execute('postgres', 'CREATE ROLE solo');
 catch_up($follower, 'postgres');
 is(ask($follower, 'postgres', q{SELECT pg_has_role('u3', 'solo', 'member')}),
-	'f', 'a new role does not take over the placeholder role of a local role that has had its name');
+	'f',
+	'a new role does not take over the placeholder role of a local role that has had its name');
 execute('postgres', 'REVOKE apart FROM u3; DROP ROLE solo');
 $cluster->locally($_, 'DROP ROLE IF EXISTS lone, alone, solo_local1, apart')
   foreach grep { catch_up($_, 'postgres') } $cluster->names;
@@ -407,7 +410,7 @@ while_held(
 	sub {
 		execute('postgres', 'CREATE TABLE unrelated ()');
 		execute('app',      'INSERT INTO secret VALUES (1)');
-		ok(await($follower, 'app', 'SELECT true FROM secret'),
+		ok( await($follower, 'app', 'SELECT true FROM secret'),
 			'rows do not wait for other changes of the main database');
 		execute('postgres', 'REVOKE readers FROM leaver');
 		execute('app',      'INSERT INTO secret VALUES (2)');
@@ -435,7 +438,7 @@ while_held(
 		catch_up($next, 'app');
 		$leader = $next;
 		execute('app', 'INSERT INTO secret VALUES (3)');
-		ok(await($follower, 'app', 'SELECT max(n) = 3 FROM secret'),
+		ok( await($follower, 'app', 'SELECT max(n) = 3 FROM secret'),
 			'rows do not wait for other changes after their leader has restarted');
 	});
 
@@ -459,6 +462,9 @@ foreach my $proposer ($leader, grep { $_ ne $follower } $cluster->others($leader
 				$before, "a follower shows no row of a command from $proposer before that, either");
 		});
 }
+execute('postgres', 'GRANT readers TO leaver');
+like(ask($leader, 'app', q{SELECT index FROM raft_propose_async('')}),
+	qr/^\d+$/, 'the first proposal after a change of roles learns its index');
 ask($leader, 'app', q{SELECT raft_remove_command_table('secret'), raft_set_apply(NULL)});
 execute('app',      'DROP TABLE secret; DROP FUNCTION confide');
 execute('postgres', 'DROP TABLE unrelated; DROP ROLE readers, leaver');
@@ -544,7 +550,7 @@ while_held(
 		ask($follower, 'postgres', "SELECT raft_repair('$leader')");
 	});
 is( oids_on($follower, '^(squatter|copied_[23])'),
-	oids_on($leader, '^copied') =~ s/\{(\d+),(.*)\}/{$2,$1}/r,
+	oids_on($leader,   '^copied') =~ s/\{(\d+),(.*)\}/{$2,$1}/r,
 	"a snapshot gives roles the source's OIDs, except one that is taken");
 execute('postgres', 'DROP ROLE ' . join ', ', map("logged_$_", 1 .. 4), map("copied_$_", 1 .. 3));
 $cluster->locally($follower, 'DROP ROLE squatter');

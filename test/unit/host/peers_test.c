@@ -70,11 +70,13 @@ configure(Model *model)
 	{
 		const Member *member = &model->members[i];
 
+		/* A member with our own address is one that we have replaced, and so no peer. */
+		const char *conninfo = member->id == SELF ? "host=/nowhere port=4" : places[member->place];
+
 		info[i] = (RaftMemberInfo) {
 			.id = member->id,.log_id = member->id,.flags = RAFT_MEMBER_VOTER,.name =
 				"node",.name_size = 4,
-			.conninfo = places[member->place],.conninfo_size =
-			(uint16) strlen(places[member->place])
+			.conninfo = conninfo,.conninfo_size = (uint16) strlen(conninfo)
 		};
 	}
 	raft_peers_configure(model->peers, info, (uint32) model->n_members);

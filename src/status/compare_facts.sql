@@ -17,7 +17,7 @@ pairs AS (
 -- A witness has no data and no clients, so only a few of its facts count.
 relevant AS MATERIALIZED (
     SELECT * FROM facts WHERE NOT is_witness
-        OR kind IN ('unreachable', 'pending restart', 'shared archive', 'missing preload',
+        OR kind IN ('not checked', 'pending restart', 'shared archive', 'missing preload',
                     'failing archiver', 'free groups', 'waiting', 'template', 'refused login')
         OR kind = 'setting'
             AND lower(name) IN (SELECT name FROM raft.settings WHERE raft.suits_witness(name))),
@@ -128,7 +128,6 @@ findings(database, node, problem, object, detail) AS (
                         OR f.kind = 'unbuilt index' AND f.value <> 'It is being built.'),
                format(k.detail, f.value))
         FROM relevant f JOIN (VALUES
-            ('unreachable', false, '%s'),
             ('not checked', false, '%s'),
             ('missing preload', false, 'Its configuration files would start it without raft_pg.'),
             ('failing archiver', false, 'It has not archived WAL file %s.'),

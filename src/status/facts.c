@@ -361,7 +361,8 @@ raft_check_facts(const RaftCluster *cluster, const List *databases)
 	for (int i = 0; i < cluster->n_servers; i++)
 		is_asked[i] = (i != cluster->self || raft_is_worker()) && can_be_asked(cluster, i);
 	ask_for_facts(&all, is_asked, NULL,
-				  psprintf("SELECT * FROM " RAFT_SCHEMA ".facts(%s)", whole_server ? "true" : "false"), "unreachable");
+				  psprintf("SELECT * FROM " RAFT_SCHEMA ".facts(%s)", whole_server ? "true" : "false"),
+				  "not checked");
 	if (!is_asked[cluster->self] && can_be_asked(cluster, cluster->self))
 	{
 		RaftAnswer *own = raft_own_facts(whole_server);

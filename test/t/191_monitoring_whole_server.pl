@@ -246,7 +246,8 @@ SKIP:
 	run($leader,
 		q{SET raft_pg.backup_tool = on;    -- for a slot of this server
 		SELECT pg_create_logical_replication_slot('cdc', 'pgoutput', failover => true)});
-	reports("postgres $leader unsynchronized slot cdc", 'a slot that asks for failover is reported');
+	reports("postgres $leader unsynchronized slot cdc",
+		'a slot that asks for failover is reported');
 	run($leader, q{SELECT pg_drop_replication_slot('cdc')});
 }
 
@@ -288,8 +289,17 @@ reports("$odd unreachable; $cache",
 $cluster->resume($odd);
 set(q{'work_mem', NULL});
 
+my $locker = $cluster->client($odd);
+$locker->run('SET raft_pg.local_writes = on', 'BEGIN', 'LOCK pg_tablespace');
+reports("$odd not checked; $cache",
+	'a server whose checks take too long is not called unreachable');
+$locker->close;
+
 run($third, 'SELECT raft_stop()', 'billing');
-reports("billing $third not running; $cache", 'a stopped node of another group is reported', on => $third);
+reports(
+	"billing $third not running; $cache",
+	'a stopped node of another group is reported',
+	on => $third);
 $cluster->in_database(billing =>
 	  sub { $cluster->on_leader('REVOKE CONNECT ON DATABASE billing FROM PUBLIC', $leader) });
 reports('billing not checked', 'a caller without CONNECT learns nothing of a database');

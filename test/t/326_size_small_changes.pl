@@ -137,6 +137,23 @@ logged(
 like(everywhere($docs =~ s/doc/heap/gr),
 	qr/^\w{32}$/, 'followers find rows with large values without an index');
 
+# Many of these rows differ only in large values of one length.
+logged(
+	q{CREATE TABLE picture (name text UNIQUE, views int, body text, tags text[]);
+	ALTER TABLE picture ALTER body SET STORAGE EXTERNAL;
+	INSERT INTO picture SELECT CASE WHEN g <= 5 THEN g END, 0, repeat(md5((g % 15)::text), 1000),
+		(SELECT array_agg(md5((g % 15 + i)::text)) FROM generate_series(1, 200) i WHERE g % 2 = 0)
+	FROM generate_series(1, 40) g;
+	CREATE TABLE loose (LIKE picture INCLUDING STORAGE); INSERT INTO loose TABLE picture});
+foreach my $table ('picture', 'loose')
+{
+	cmp_ok(logged("UPDATE $table SET views = views + 1 WHERE $_"),
+		'<', 5000, "$table: an update where $_ sends no large value")
+	  foreach q{name = '2'}, q{name IS NULL AND body > '8'};
+	like(everywhere(qq{SELECT md5(string_agg(t::text, '' ORDER BY t::text)) FROM $table t}),
+		qr/^\w{32}$/, "$table: all nodes have updated the same rows");
+}
+
 end_unless_extra();
 
 # --- the most grantees ---
@@ -147,7 +164,9 @@ $cluster->define(repeat(2000, 'CREATE ROLE m#'));
 foreach my $object ('report', 'LARGE OBJECT 7')
 {
 	my ($some, $all) =
-	  map { "GRANT SELECT ON $object TO " . join ', ', map { "m$_" } 1 .. $_ } 1500, 2000;
+	  map {
+		"GRANT SELECT ON $object TO " . join ', ', map { "m$_" } 1 .. $_
+	  } 1500, 2000;
 
 	is(error($leader, $some), '', "$object can have 1600 grantees");
 	like(
@@ -216,7 +235,8 @@ sub rows_read
 logged(repeat(300, 'CREATE TABLE tenant# (id int); CREATE INDEX ON tenant# (same(id))'));
 cmp_ok(
 	rows_read(
-		$follower, 'pg_depend', sub { logged("INSERT INTO tenant1 VALUES ($_)") foreach 1 .. 20 }),
+		$follower, 'pg_depend',
+		sub { logged("INSERT INTO tenant1 VALUES ($_)") foreach 1 .. 20 }),
 	'<', 3000,
 	'an applier does not read the other indexes that call the same function');
 
@@ -253,7 +273,8 @@ $cluster->define(
 		CREATE FUNCTION s#.wrapper(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
 			AS 'BEGIN RETURN CASE WHEN $1 < 0 THEN s#.wrapper(-$1) ELSE $1 END; END'}));
 is( error(
-		$leader, q{CREATE TABLE wrapped (id int); CREATE INDEX ON wrapped (s1.wrapper(id)); INSERT INTO wrapped VALUES (1)}
+		$leader,
+		q{CREATE TABLE wrapped (id int); CREATE INDEX ON wrapped (s1.wrapper(id)); INSERT INTO wrapped VALUES (1)}
 	),
 	'',
 	'an index can call a function whose name thousands of other functions have');

@@ -373,7 +373,8 @@ change_row(RaftTarget *target, RaftRowOperation operation)
 {
 	RaftWanted	wanted = {
 		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged,
-		.checksum = target->decoder->checksum
+		.checksum = target->decoder->checksum,
+		.digest = target->decoder->has_digest ? &target->decoder->digest : NULL
 	};
 	bool		is_found;
 

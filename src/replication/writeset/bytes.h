@@ -16,6 +16,8 @@
  *	  row		RaftRowOperation (1), and a value for each column; a deleted row has
  *				values only for the columns of the key; if the row changes a stored one, a
  *				checksum (4) of that one's other columns follows: see raft_value_checksum()
+ *	  digest	follows the checksum of a replaced row that has RAFT_MARK_UNCHANGED for values of
+ *				the key, since SQL version 1.1: the fields of their RaftKeyDigest (4, 4, 32)
  *	  value		see codec.h; or a RaftMark
  *
  * The key consists of the columns by which the receiver finds a row.  Either they are unique, or

@@ -220,7 +220,10 @@ decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation o
 	RaftMark	mark =
 		raft_value_receive(column->codec, &decoder->next, decoder->end, &values[column->index]);
 
-	if (mark == RAFT_MARK_UNCHANGED && !raft_may_omit(operation, column->is_key))
+	if (mark == RAFT_MARK_UNCHANGED && operation == RAFT_ROW_REPLACED &&
+		raft_codec_allows_digest(column->codec))
+		decoder->has_digest = true;
+	else if (mark == RAFT_MARK_UNCHANGED && !raft_may_omit(operation, column->is_key))
 		raft_report_corrupted("no value where one must be");
 	nulls[column->index] = mark != RAFT_MARK_VALUE;
 	unchanged[column->index] =
@@ -248,6 +251,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR &&
 		*operation != RAFT_ROW_COPIED && *operation != RAFT_ROW_REPLACED)
 		raft_report_corrupted("neither a row nor a table");
+	decoder->has_digest = false;
 	memset(values, 0, columns->natts * sizeof(Datum));
 	memset(nulls, true, columns->natts * sizeof(bool));
 	memset(unchanged, false, columns->natts * sizeof(bool));
@@ -258,6 +262,14 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 	}
 	if (raft_has_checksum(*operation))
 		decoder->checksum = (uint32) take_int32(decoder);
+	if (decoder->has_digest)
+	{
+		RaftKeyDigest *digest = &decoder->digest;
+
+		digest->hash = (uint32) take_int32(decoder);
+		digest->rough_hash = (uint32) take_int32(decoder);
+		memcpy(digest->sha256, take_bytes(decoder, sizeof(digest->sha256)), sizeof(digest->sha256));
+	}
 	return true;
 }
 

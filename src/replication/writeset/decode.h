@@ -13,7 +13,7 @@
 #include "raft_pg.h"
 
 #include "replication/writeset/bytes.h"
-#include "replication/writeset/values.h"
+#include "replication/writeset/key_digest.h"
 #include "utils/relcache.h"
 
 /* A column that the sender has described, matched with a column of the local table. */
@@ -45,6 +45,8 @@ typedef struct RaftDecoder
 	bool		has_events;		/* the write set's form is RAFT_WRITESET_EVENTS */
 	const RaftDecodedColumns *columns;	/* the columns of the current table */
 	uint32		checksum;		/* checksum of the last row that had one (raft_has_checksum()) */
+	bool		has_digest;		/* the last row has omitted values of its key */
+	RaftKeyDigest digest;		/* of those values */
 } RaftDecoder;
 
 /* A table header, without its columns. */
@@ -101,7 +103,7 @@ extern bool raft_decode_has_row(const RaftDecoder *decoder);
  * A column for which no value was sent is set to null; a deleted or replaced row has values only
  * in the key columns by which it is found.  unchanged[] is true for the columns in which an update
  * keeps the stored value.  That includes the key columns of a RAFT_ROW_UPDATED, although these
- * have values.
+ * have values.  In a replaced row, it marks the values that are left to the decoder's digest.
  */
 extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values,
 							bool *nulls, bool *unchanged);

@@ -42,6 +42,7 @@
 #include "replication/writeset/divergence.h"
 #include "replication/writeset/encode.h"
 #include "replication/writeset/events.h"
+#include "replication/writeset/key_digest.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/capture.h"
 #include "replication/writeset/padding.h"
@@ -370,11 +371,21 @@ count_search(Source *source)
 	raft_pressure_count_scan(source->table->rd_id, cost);
 }
 
+/* Returns true if a replaced row is to leave the value of column i to its digest. */
+static bool
+is_left_to_digest(const Source *source, int i)
+{
+	return bms_is_member(i + 1, source->layout->digestible) && source->same[i] &&
+		!source->old.nulls[i] &&
+		raft_reaches(toast_datum_size(source->old.values[i]), KEPT_BYTES) &&
+		raft_sql_version() > 0; /* until then, a member may run 1.0 */
+}
+
 /*
- * Appends one row with the given operation, taking its values from "version".  RAFT_ROW_UPDATED
- * and RAFT_ROW_SUCCESSOR omit unchanged values, so for these the caller must have called
- * compare_versions().  A RAFT_ROW_SUCCESSOR must directly follow the row with its old key, so it
- * never begins a new segment or table header.
+ * Appends one row with the given operation, taking its values from "version".  RAFT_ROW_UPDATED,
+ * RAFT_ROW_REPLACED and RAFT_ROW_SUCCESSOR omit unchanged values, so for these the caller must have
+ * called compare_versions().  A RAFT_ROW_SUCCESSOR must directly follow the row with its old key,
+ * so it never begins a new segment or table header.
  */
 static void
 send_row(Source *source, RaftRowOperation operation, Version *version)
@@ -392,6 +403,9 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
 	int			begin = out->len;
 	uint32		checksum = 0;
+	RaftKeyDigest digest = {0};
+	bool		has_digest = false;
+	int			n_keys = 0;
 
 	/*
 	 * In a net effect, a table's insertions follow all its other rows.  The successor of a deleted
@@ -420,15 +434,28 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 										   source->old.values[i], source->old.nulls[i]);
 		if (!raft_has_value(operation, is_key))
 			continue;
-		if (raft_may_omit(operation, is_key) && source->same[i])
+		if (operation == RAFT_ROW_REPLACED && is_left_to_digest(source, i))
+		{
+			raft_key_digest_add(&digest, source->layout->codecs[i], version->values[i], n_keys);
+			has_digest = true;
+			raft_mark_send(RAFT_MARK_UNCHANGED, out);
+		}
+		else if (raft_may_omit(operation, is_key) && source->same[i])
 			raft_mark_send(RAFT_MARK_UNCHANGED, out);
 		else if (version->nulls[i])
 			raft_mark_send(RAFT_MARK_NULL, out);
 		else
 			raft_value_send(source->layout->codecs[i], version->values[i], out);
+		n_keys += is_key;
 	}
 	if (raft_has_checksum(operation))
 		pq_sendint32(out, checksum);
+	if (has_digest)
+	{
+		pq_sendint32(out, digest.hash);
+		pq_sendint32(out, digest.rough_hash);
+		pq_sendbytes(out, (const char *) digest.sha256, sizeof(digest.sha256));
+	}
 	raft_pressure_count(RelationGetRelid(source->table), operation != RAFT_ROW_SUCCESSOR,
 						out->len - begin);
 	MemoryContextSwitchTo(old_context);

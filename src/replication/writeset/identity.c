@@ -137,6 +137,16 @@ key_columns(Relation index)
 	return columns;
 }
 
+Bitmapset *
+raft_identity_index_columns(Oid oid)
+{
+	Relation	index = index_open(oid, AccessShareLock);
+	Bitmapset  *columns = key_columns(index);
+
+	index_close(index, AccessShareLock);
+	return columns;
+}
+
 /* Returns the attribute numbers of all columns of a table that are sent to other nodes. */
 static Bitmapset *
 all_columns(Relation table)

@@ -21,6 +21,9 @@
  */
 extern Bitmapset *raft_identity_columns(Relation table, bool *is_unique);
 
+/* Returns the attribute numbers of the table's columns that are key columns of an index. */
+extern Bitmapset *raft_identity_index_columns(Oid oid);
+
 /*
  * Returns the attribute numbers of the columns in "key" and of those that any unique or exclusion
  * index uses as key columns, in expressions or in its predicate; 0 stands for the whole row.  An

@@ -15,6 +15,7 @@
 #include "libpq/pqformat.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
+#include "replication/writeset/key_digest.h"
 #include "replication/writeset/search_index.h"
 #include "util/assert.h"
 #include "util/relcache_callbacks.h"
@@ -86,7 +87,12 @@ look_up(RaftLayout *layout, Relation table)
 			continue;
 		layout->has_oid_aliases |= raft_codec_has_oid_aliases(layout->codecs[i]);
 		layout->image_varies |= raft_codec_image_varies(layout->codecs[i]);
+		if (!layout->has_unique_key && raft_codec_allows_digest(layout->codecs[i]))
+			layout->digestible = bms_add_member(layout->digestible, i + 1);
 	}
+	if (OidIsValid(layout->search_index))
+		layout->digestible = bms_del_members(layout->digestible,
+											 raft_identity_index_columns(layout->search_index));
 	layout->is_complete = true;
 	MemoryContextSwitchTo(context);
 }

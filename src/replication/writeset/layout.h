@@ -43,6 +43,9 @@ typedef struct RaftLayout
 	Oid			search_index;	/* without a unique key, the index that other nodes search, or
 								 * InvalidOid */
 
+	/* Without a unique key, the columns that this search can do without; see key_digest.h. */
+	Bitmapset  *digestible;
+
 	bool		has_oid_aliases;	/* a column can contain OIDs of roles or databases */
 
 	/*

@@ -24,7 +24,7 @@
 
 /*
  * The hash table's entry for one update or deletion.  In the spill file, the change consists of a
- * heap tuple, a flag "unchanged" for each column, any successor, and a Trailer.
+ * heap tuple, a flag "unchanged" for each column, any successor, any digest, and a Trailer.
  */
 typedef struct RowEntry
 {
@@ -43,6 +43,7 @@ typedef struct Trailer
 	RaftRowOperation operation;
 	uint32		checksum;
 	uint32		successor_size;
+	uint32		digest_size;	/* 0 if it has none */
 } Trailer;
 
 /*
@@ -76,6 +77,7 @@ struct RaftPostponed
 
 	RaftWanted	wanted;			/* the change that read_row() has read last */
 	HeapTupleData tuple;		/* the tuple into which the values of "wanted" point */
+	RaftKeyDigest digest;		/* the digest of "wanted", aligned */
 };
 
 RaftPostponed *
@@ -98,7 +100,8 @@ raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 ha
 				   uint32 rough_hash)
 {
 	HeapTuple	tuple = heap_form_tuple(postponed->descriptor, wanted->values, wanted->nulls);
-	Trailer		trailer = {wanted->operation, wanted->checksum, wanted->successor_size};
+	Trailer		trailer = {wanted->operation, wanted->checksum, wanted->successor_size,
+	wanted->digest == NULL ? 0 : sizeof(RaftKeyDigest)};
 
 	raft_assert(postponed->n_buckets == 0);
 	if ((Size) postponed->n + 1 == postponed->allocated)
@@ -112,6 +115,8 @@ raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 ha
 					  postponed->descriptor->natts);
 	if (wanted->successor_size > 0)
 		raft_spill_append(postponed->spill, wanted->successor, wanted->successor_size);
+	if (wanted->digest != NULL)
+		raft_spill_append(postponed->spill, (const char *) wanted->digest, trailer.digest_size);
 	raft_spill_append(postponed->spill, (const char *) &trailer, sizeof(Trailer));
 	postponed->entries[++postponed->n] =
 		(RowEntry) {raft_spill_size(postponed->spill), hash, {rough_hash}};
@@ -204,11 +209,15 @@ read_row(RaftPostponed *postponed, const RowEntry *entry)
 		pfree(postponed->tuple.t_data);
 	postponed->tuple.t_data = (HeapTupleHeader) bytes;
 	raft_spill_read(postponed->spill, entry[-1].end, bytes, size);
-	memcpy(&trailer, bytes + size - sizeof(Trailer), sizeof(Trailer));
-	postponed->tuple.t_len = size - sizeof(Trailer) - trailer.successor_size - postponed->descriptor->natts;
+	size -= sizeof(Trailer);
+	memcpy(&trailer, bytes + size, sizeof(Trailer));
+	size -= trailer.digest_size;
+	wanted->digest = trailer.digest_size == 0 ? NULL :
+		memcpy(&postponed->digest, bytes + size, sizeof(RaftKeyDigest));
+	postponed->tuple.t_len = size - trailer.successor_size - postponed->descriptor->natts;
 	heap_deform_tuple(&postponed->tuple, postponed->descriptor, wanted->values, wanted->nulls);
 	wanted->unchanged = (bool *) bytes + postponed->tuple.t_len;
-	wanted->successor = bytes + size - sizeof(Trailer) - trailer.successor_size;
+	wanted->successor = bytes + size - trailer.successor_size;
 	wanted->successor_size = trailer.successor_size;
 	wanted->checksum = trailer.checksum;
 	wanted->operation = trailer.operation;

@@ -18,6 +18,7 @@
 
 #include "access/tupdesc.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/key_digest.h"
 
 /*
  * A decoded update or deletion, whose row must be found.  The arrays are indexed like this node's
@@ -30,6 +31,9 @@ typedef struct RaftWanted
 	bool	   *nulls;
 	bool	   *unchanged;		/* for each column: true if the update keeps the old value */
 	uint32		checksum;		/* of the old row's columns outside the key (bytes.h) */
+
+	/* Of the values that a replaced row has as null and "unchanged"; NULL if there are none. */
+	const RaftKeyDigest *digest;
 
 	/* The encoded successor of a replaced row in a net effect; otherwise the size is 0. */
 	const char *successor;

@@ -36,7 +36,6 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/pg_am.h"
-#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/order/pressure.h"
 #include "replication/order/twophase_hooks.h"
@@ -361,6 +360,31 @@ has_checksum(const RaftSearch *search, TupleTableSlot *row, uint32 wanted)
 		((skip_entry = raft_skips_last_entry()) != 0 && skip_entry > raft_group_visible(raft_worker_group()));
 }
 
+/* Returns true if "wanted" has left the value of this column to its digest. */
+static bool
+is_in_digest(const RaftWanted *wanted, int index)
+{
+	return wanted->digest != NULL && wanted->unchanged[index];
+}
+
+/* Returns true if a stored row has the values that "wanted" has left to its digest, if any. */
+static bool
+has_digest(const RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
+{
+	RaftKeyDigest digest = {0};
+
+	if (wanted->digest == NULL)
+		return true;
+	for (int i = 0; i < search->n_columns; i++)
+	{
+		const KeyColumn *column = &search->columns[i];
+
+		if (is_in_digest(wanted, column->index))
+			raft_key_digest_add(&digest, column->codec, row->tts_values[column->index], i);
+	}
+	return memcmp(digest.sha256, wanted->digest->sha256, sizeof(digest.sha256)) == 0;
+}
+
 /*
  * Returns true if a row of the table has the values of "wanted", a received update or deletion, in all
  * columns by which rows are found, and its checksum for the others.  Two nulls are considered equal.
@@ -377,10 +401,11 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 		bool		is_null;
 		Datum		value = slot_getattr(row, index + 1, &is_null);
 
-		is_same = is_null == wanted->nulls[index] &&
+		is_same = is_in_digest(wanted, index) ? !is_null : is_null == wanted->nulls[index] &&
 			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index]));
 	}
-	is_same = is_same && has_checksum(search, row, wanted->checksum) && !is_skipped(search, row);
+	is_same = is_same && has_checksum(search, row, wanted->checksum) && !is_skipped(search, row) &&
+		has_digest(search, row, wanted);
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
 	return is_same;
@@ -400,20 +425,31 @@ hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rou
 	{
 		KeyColumn  *column = &search->columns[i];
 
-		hash = hash_combine(hash, nulls[column->index] ? 0 :
-							raft_value_hash(column->codec, values[column->index], is_rough));
+		if (!nulls[column->index])
+			hash += raft_key_hash(column->codec, values[column->index], i, is_rough);
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
-	return murmurhash32(hash);
+	return hash;
+}
+
+/* Returns what hash_key() returns for the row that "wanted" describes. */
+static uint32
+hash_wanted(RaftSearch *search, const RaftWanted *wanted, bool is_rough)
+{
+	uint32		hash = hash_key(search, wanted->values, wanted->nulls, is_rough);
+
+	if (wanted->digest != NULL)
+		hash += is_rough ? wanted->digest->rough_hash : wanted->digest->hash;
+	return hash;
 }
 
 /* --- finding a row through the index --- */
 
 /*
  * Puts the key values of "wanted", a received update or deletion, into the index scan keys, if
- * there is an index.  Returns false if the index cannot find the row, because a value is null and
- * a hash index contains no nulls.
+ * there is an index.  Returns false if the index cannot find the row, because a value is left to
+ * the digest, or is null and a hash index contains no nulls.
  */
 static bool
 set_keys(RaftSearch *search, const RaftWanted *wanted)
@@ -422,7 +458,8 @@ set_keys(RaftSearch *search, const RaftWanted *wanted)
 	{
 		int			index = search->index->rd_index->indkey.values[i] - 1;
 
-		if (wanted->nulls[index] && search->index->rd_rel->relam == HASH_AM_OID)
+		if (is_in_digest(wanted, index) ||
+			(wanted->nulls[index] && search->index->rd_rel->relam == HASH_AM_OID))
 			return false;
 		search->keys[i].sk_flags = wanted->nulls[index] ? SK_ISNULL | SK_SEARCHNULL : 0;
 		search->keys[i].sk_argument = wanted->values[index];
@@ -588,8 +625,8 @@ find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *foun
 static bool
 walk_further(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *row)
 {
-	uint32		rough_hash = hash_key(search, wanted->values, wanted->nulls, true);
-	uint32		hash = hash_key(search, wanted->values, wanted->nulls, false);
+	uint32		rough_hash = hash_wanted(search, wanted, true);
+	uint32		hash = hash_wanted(search, wanted, false);
 
 	while (next_row(search, row))
 	{
@@ -637,8 +674,8 @@ postpone_change(RaftSearch *search, const RaftWanted *wanted)
 		MemoryContextSwitchTo(context);
 	}
 	raft_postponed_add(search->postponed, wanted,
-					   hash_key(search, wanted->values, wanted->nulls, false),
-					   hash_key(search, wanted->values, wanted->nulls, true));
+					   hash_wanted(search, wanted, false),
+					   hash_wanted(search, wanted, true));
 }
 
 bool

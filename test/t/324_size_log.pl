@@ -147,6 +147,37 @@ is($client->answer->{error}{C},
 	'53400', 'COMMIT fails with 53400 if the log has given up its chunks');
 arrives(0, 'no node applies chunks that were released');
 
+# --- rewrites ---
+
+# The rewrite would fail at its first row, so any other error has come before it.
+$cluster->define(
+	q{CREATE TABLE wide (id int, text text) PARTITION BY HASH (text);
+	CREATE TABLE half_0 PARTITION OF wide FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+	CREATE TABLE half_1 PARTITION OF wide FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+	CREATE TABLE slim (id int, text text)});
+foreach my $table (('wide', 'slim') x 6)
+{
+	$writer->value(
+		"INSERT INTO $table SELECT 0, g || repeat('x', 1000) FROM generate_series(1, 500) g");
+}
+$error = $client->query('ALTER TABLE wide ALTER id TYPE bigint USING 1 / id')->{error};
+is($error->{C}, '54000',
+	'a rewrite of partitions that together exceed half of the log is refused at once');
+my ($needed) = ($error->{H} // '') =~ /"raft_pg.max_log_size" to at least (\d+MB)/;
+foreach my $change ('ALTER text TYPE int USING length(text)', 'DROP text, ALTER id TYPE bigint')
+{
+	is(error("BEGIN; ALTER TABLE slim $change"), 'none', "a large table can shrink by $change");
+	error('ROLLBACK');
+}
+is(error('VACUUM FULL slim'), 'none', 'VACUUM FULL, which sends no rows, is not refused');
+is(error(q{DELETE FROM slim WHERE text !~ '^1x'; ALTER TABLE slim ALTER id TYPE bigint}),
+	'none', 'dead rows do not count for a rewrite');
+set('max_log_size', $needed // '4MB', $cluster->names);
+is(error('ALTER TABLE wide ALTER id TYPE bigint'),
+	'none', 'the setting that the refusal names allows the rewrite');
+$cluster->define('DROP TABLE wide, slim');
+set('max_log_size', '4MB', $cluster->names);
+
 end_unless_extra();
 
 # --- members whose logs are smaller than the leader's ---

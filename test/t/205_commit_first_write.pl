@@ -147,8 +147,14 @@ cmp_ok(
 	'>',
 	$cluster->value($leader, 'SELECT id FROM outbox'),
 	"a new leader's first transaction id is beyond those of the former leader");
-is(code_of($ids{txid_current_snapshot}->answer),
-	'40001', 'a new leader refuses to show a snapshot from before its leadership');
+
+# The snapshot is refused only if this server's counter was behind that of the former leader.
+my $shown = $ids{txid_current_snapshot}->answer;
+like(
+	$shown->{error} ? code_of($shown) : $cluster->value(
+		$leader, "SELECT txid_visible_in_snapshot(id, '$shown->{rows}[0][0]') FROM outbox"),
+	qr/^(?:40001|f)$/,
+	'a snapshot from before a leadership does not claim to have the commits that it lacks');
 
 # --- a snapshot that does not have the last entry of another leader, but not a later transaction of this node ---
 

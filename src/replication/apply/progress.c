@@ -121,8 +121,7 @@ note_last_commit(Applier *applier, const RaftBatch *batch)
 	{
 		const RaftEntry *entry = &batch->entries[i].entry;
 
-		if (raft_is_transaction(entry->kind) || entry->kind == RAFT_ENTRY_COMMAND ||
-			entry->kind == RAFT_ENTRY_REQUEST)
+		if (raft_is_transaction(entry->kind) || raft_is_command(entry))
 		{
 			applier->status.last_commit = raft_log_timestamp(entry->wall_clock);
 			break;

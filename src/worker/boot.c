@@ -192,8 +192,10 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		row->identity.vouched_for = find_voucher(row->log_file);
 		row->upgraded_at = raft_upgraded_at();
 		raft_builtins_after_upgrade();	/* no applier runs before raft_confirm_identity() */
+
+		/* Elsewhere the applier does this, but a witness has no applier. */
 		if (stored.is_witness)
-			raft_fallback_settings_after_update();	/* and a witness has none */
+			raft_fallback_settings_after_update();
 		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
 	}
 

@@ -227,7 +227,7 @@ raft_applier_store(RaftIndex stored, RaftApplied *applied)
 	applied->roles_index = raft_other_logs_last_change();
 	raft_applied_store(stored, applied);
 	if (group != NULL)
-		raft_group_set_is_updated(group, raft_has_version_1_1());
+		raft_group_set_has_version_1_1(group, raft_has_version_1_1());
 }
 
 void

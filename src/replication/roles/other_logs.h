@@ -32,7 +32,10 @@ extern void raft_other_logs_note_change(RaftIndex index);
  */
 extern RaftIndex raft_other_logs_last_change(void);
 
-/* Notes the last change by a row of raft.applied, which had the index "stored" in the table. */
+/*
+ * Restores the index of the last change from raft.applied, when the applier loads its state.
+ * "stored" is the applied index in that table, without the later commits of sessions.
+ */
 extern void raft_other_logs_load(const RaftApplied *applied, RaftIndex stored);
 
 /*

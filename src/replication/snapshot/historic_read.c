@@ -172,8 +172,8 @@ struct RaftHistoricScan
 	BlockNumber next_page;		/* next page to read; InvalidBlockNumber after the last */
 	MemoryContext context;		/* holds "rows" */
 	List	   *rows;			/* copies (HeapTuple) of the rows on the pages read last */
-	void		(*after_pages) (void);
 	int			next_row;		/* position in "rows" of the next row to return */
+	void		(*after_pages) (void);	/* called after each read_pages(), unless NULL */
 };
 
 RaftHistoricScan *

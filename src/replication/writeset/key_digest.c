@@ -31,7 +31,8 @@ raft_key_digest_add(RaftKeyDigest *digest, const RaftCodec *codec, Datum value, 
 	StringInfoData bytes;
 	Datum		sha256;
 
-	value = PointerGetDatum(PG_DETOAST_DATUM(value));	/* only once */
+	/* Otherwise the hash and the SHA-256 would each fetch and decompress the value. */
+	value = PointerGetDatum(PG_DETOAST_DATUM(value));
 	digest->hash += raft_key_hash(codec, value, position, false);
 	digest->rough_hash += raft_key_hash(codec, value, position, true);
 	initStringInfo(&bytes);

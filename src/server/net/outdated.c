@@ -12,8 +12,8 @@
  *	- A member has begun a new group with raft_recover().
  *
  * After a backup has been restored twice, the newest group has never heard of the one before it.
- * So a group's ID tells its place: raft_recover() puts its time into the first half, and keeps the
- * other.
+ * So the IDs show which group replaces which: raft_recover() puts the current time into the first
+ * half of the new group's ID, and keeps the second half of the old one.
  *
  *-------------------------------------------------------------------------
  */

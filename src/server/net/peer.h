@@ -168,7 +168,7 @@ extern void raft_peers_set_last_entry(RaftPeers *peers, RaftIndex last, RaftTerm
 /* Stores what this node reports as RaftIntroduction.has_quorum whenever it opens a stream. */
 extern void raft_peers_set_has_quorum(RaftPeers *peers, bool has_quorum);
 
-/* Returns what it reports as RaftIntroduction.committed, which the caller may change. */
+/* Returns what this node reports as RaftIntroduction.committed, which the caller may change. */
 extern RaftEntryStamp *raft_peers_committed(RaftPeers *peers);
 
 /* Returns true if each member has accepted a stream of this process, or has failed to. */

@@ -259,8 +259,8 @@ static Oid	cached_schema = InvalidOid;
 static Oid	cached_tables[lengthof(all_tables)];
 
 /*
- * Some relations that are not ours, each at its OID modulo the size.  Each write asks several
- * times.
+ * A direct-mapped cache of the relations that raft_table_find() has found outside our schema.  Each
+ * write to a user's table calls that function several times.
  */
 static Oid	cached_others[61];
 

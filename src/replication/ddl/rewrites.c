@@ -139,7 +139,7 @@ sample_table(Relation table, TupleDesc stored)
 	for (uint64 i = 0; i < n; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
-		for (OffsetNumber item = FirstOffsetNumber; item <= MaxHeapTuplesPerPage; item++)
+		for (int item = FirstOffsetNumber; item <= MaxHeapTuplesPerPage; item++)
 		{
 			ItemPointerData tid;
 			HeapTuple	row;

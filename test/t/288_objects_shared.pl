@@ -501,6 +501,29 @@ while_held(
 all_show(qr/^page one .*late=a/m,
 	'roles keep their objects in other databases if a follower learns of renames by a snapshot');
 
+execute('app', 'CREATE TABLE diary (author regrole)');
+foreach my $behind (@databases)
+{
+	my $role = "twin_$behind";
+
+	execute('postgres', "CREATE ROLE $role");
+	catch_up($follower, 'postgres');
+	while_held(
+		$behind,
+		sub {
+			execute('app', "INSERT INTO diary VALUES ('$role')");
+			catch_up($follower, 'app') if $behind ne 'app';
+			execute('postgres', $_) foreach "DROP ROLE $role", "CREATE ROLE $role";
+			$behind eq 'app'
+			  ? catch_up($follower, 'postgres')
+			  : ask($follower, 'postgres', "SELECT raft_repair('$leader')");
+		});
+	catch_up($follower, $_) foreach @databases;
+	is(ask($follower, 'app', "SELECT count(*) FROM diary WHERE author = '$role'::regrole"),
+		0, "a new role does not inherit a namesake's rows on a follower that is behind in $behind");
+}
+execute('app', 'DROP TABLE diary');
+
 my $repair = $cluster->client($follower, dbname => 'app');
 
 $stop{$follower}->set('snapshot_taken', 'wait');

@@ -10,6 +10,7 @@
 #include "access/htup_details.h"
 #include "mb/pg_wchar.h"
 #include "port/pg_bswap.h"
+#include "replication/writeset/role_columns.h"
 #include "replication/writeset/writeset.h"
 #include "util/assert.h"
 #include "utils/lsyscache.h"
@@ -155,6 +156,7 @@ decode_column(RaftDecoder *decoder, Relation table, RaftDecodedColumn *decoded_c
 	if (column == NULL)
 		report_mismatch(table, psprintf("Column \"%s\" does not exist on this node.", name));
 	decoded_column->codec = raft_codec_make(column->atttypid);
+	raft_role_columns_note(column->attrelid, decoded_column->codec);
 	if (raft_codec_type(decoded_column->codec) != type)
 		report_mismatch(table, psprintf("Column \"%s\" has type %s on this node.", name,
 										format_type_be(column->atttypid)));

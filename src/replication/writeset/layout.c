@@ -16,6 +16,7 @@
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
 #include "replication/writeset/key_digest.h"
+#include "replication/writeset/role_columns.h"
 #include "replication/writeset/search_index.h"
 #include "util/assert.h"
 #include "util/relcache_callbacks.h"
@@ -56,6 +57,7 @@ raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 		if (!raft_column_is_sent(column))
 			continue;
 		codecs[i] = raft_codec_make(column->atttypid);
+		raft_role_columns_note(RelationGetRelid(table), codecs[i]);
 		raft_send_string(out, NameStr(column->attname));
 		pq_sendint32(out, raft_codec_type(codecs[i]));
 		pq_sendint8(out, bms_is_member(column->attnum, key));

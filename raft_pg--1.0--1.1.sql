@@ -16,7 +16,7 @@ COMMENT ON FUNCTION raft.require_leader(anyelement, text)
 
 ALTER TABLE raft.applied
     ADD COLUMN xid_horizon bigint, ADD COLUMN xids_complete bigint, ADD COLUMN recent_xids bytea,
-    ADD COLUMN roles_index bigint;
+    ADD COLUMN roles_index bigint, ADD COLUMN xmin_valid_from bigint;
 COMMENT ON COLUMN raft.applied.xid_horizon
     IS 'all transactions of the group below this id have ended, or are prepared';
 COMMENT ON COLUMN raft.applied.xids_complete
@@ -25,6 +25,8 @@ COMMENT ON COLUMN raft.applied.recent_xids
     IS 'the first id and the bits of the newest bitmap, which is not in raft.committed_xids yet';
 COMMENT ON COLUMN raft.applied.roles_index
     IS 'no later entry that is applied has changed the roles; 0 or null if that is unknown';
+COMMENT ON COLUMN raft.applied.xmin_valid_from
+    IS 'a comparison of xmin with a lower transaction id can miss rows on this node';
 ALTER TABLE raft.in_doubt ADD COLUMN xid bytea;
 ALTER TABLE raft.in_doubt ALTER xid SET STORAGE MAIN;    -- it is read without a snapshot
 COMMENT ON COLUMN raft.in_doubt.xid IS 'its transaction ids, in part 0';
@@ -63,11 +65,6 @@ CREATE FUNCTION raft.server_lsn(pg_lsn)
 COMMENT ON FUNCTION raft.server_lsn(pg_lsn)
     IS 'turns the current position into this server''s LSN, for pg_walfile_name()';
 
-CREATE FUNCTION raft.xid_age(xid)
-    RETURNS integer AS 'MODULE_PATHNAME', 'raft_sql_xid_age' LANGUAGE c
-    STRICT STABLE PARALLEL RESTRICTED;
-COMMENT ON FUNCTION raft.xid_age(xid) IS 'replaces age() of a transaction id';
-
 CREATE FUNCTION raft.copy_slot(source name, INOUT slot_name name, temporary boolean, plugin name,
                                OUT lsn pg_lsn)
     AS 'MODULE_PATHNAME', 'raft_sql_copy_slot' LANGUAGE c;
@@ -82,7 +79,7 @@ BEGIN
     FOR added, holder IN SELECT oid, grantee FROM pg_catalog.pg_proc, pg_catalog.aclexplode(proacl)
         WHERE oid IN ('raft.require_room'::regproc, 'raft.require_leader'::regproc,
                       'raft.call_for_index'::regproc, 'raft.server_lsn'::regproc,
-                      'raft.xid_age'::regproc, 'raft.copy_slot'::regproc)
+                      'raft.copy_slot'::regproc)
             AND grantee NOT IN (0, proowner)
     LOOP
         EXECUTE pg_catalog.format('REVOKE ALL ON FUNCTION %s FROM %s', added, holder);
@@ -99,7 +96,6 @@ GRANT EXECUTE ON FUNCTION raft.require_room(bytea) TO PUBLIC;    -- as lo_put()
 GRANT EXECUTE ON FUNCTION raft.require_leader(anyelement, text) TO PUBLIC;    -- as pg_notify()
 GRANT EXECUTE ON FUNCTION raft.call_for_index(oid) TO PUBLIC;    -- SQL cannot call it
 GRANT EXECUTE ON FUNCTION raft.server_lsn(pg_lsn) TO PUBLIC;    -- as pg_walfile_name()
-GRANT EXECUTE ON FUNCTION raft.xid_age(xid) TO PUBLIC;    -- as age()
 GRANT EXECUTE ON FUNCTION raft.copy_slot TO PUBLIC;    -- it checks privileges itself
 
 -- pg_stats must not show what pg_read_all_data may not read (src/server/tables/grants.c).  The

@@ -25,6 +25,7 @@
 #include "replication/commit/new_keys.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/indexes/creators.h"
+#include "replication/roles/fallback_workers.h"
 #include "replication/snapshot/deferred_unlink.h"
 #include "replication/snapshot/historic_read.h"
 #include "replication/writeset/uncaptured_writes.h"
@@ -90,6 +91,7 @@ finish_statements(XactEvent event)
 	run_on_commit_actions(event);	/* may assign an xid, which the next module tests */
 	raft_client_xact_event(event);
 	raft_relay_roles_xact_event(event);
+	raft_fallback_workers_xact_event(event);
 }
 
 /* Step 3: writes the rows that the transaction needs in raft_pg's tables, and checks that nobody else has. */

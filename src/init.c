@@ -29,6 +29,7 @@
 #include "replication/order/order_shmem.h"
 #include "replication/order/pressure.h"
 #include "replication/roles/fallback_settings.h"
+#include "replication/roles/fallback_workers.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
@@ -198,6 +199,7 @@ _PG_init(void)
 
 	raft_http_define_setting();
 	raft_fallback_settings_ignore();
+	raft_fallback_workers_ignore();
 	raft_settings_define();		/* reserves our prefix, so it must come last */
 	raft_hooks_install(shmem_request, shmem_startup);
 

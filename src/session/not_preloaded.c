@@ -15,7 +15,6 @@
 
 #include "access/xact.h"
 #include "miscadmin.h"
-#include "replication/ddl/local_statements.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/roles/fallback_settings.h"
 #include "replication/writeset/large_objects.h"
@@ -50,15 +49,6 @@ raft_misses_preload(void)
 		 (raft_find_database("template1") == MyDatabaseId && has_replicated_roles()));
 }
 
-/* Returns the value that the configuration files have for a setting, or NULL. */
-static const char *
-value_in_files(const char *name)
-{
-	const char *value = raft_setting_in_file(PG_AUTOCONF_FILENAME, name);
-
-	return value != NULL ? value : raft_setting_in_file(ConfigFileName, name);
-}
-
 void
 raft_not_preloaded_login(void)
 {
@@ -66,7 +56,7 @@ raft_not_preloaded_login(void)
 	raft_show_read_only(raft_misses_preload());
 
 	/* Load the libraries that our settings have hidden.  PostgreSQL loads none of them twice. */
-	raft_fallback_settings_undo(value_in_files);
+	raft_fallback_settings_undo();
 	process_session_preload_libraries();
 }
 

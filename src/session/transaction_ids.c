@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * transaction_ids.c
- *	  Replaces pg_current_xact_id(), pg_current_snapshot() and age(), to answer for the group.
+ *	  Replaces pg_current_xact_id() and pg_current_snapshot(), to answer for the group.
  *
  * replication/builtins/README.md explains the ids, the horizon and the rules.
  *
@@ -28,7 +28,6 @@
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
 RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
 RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
-RAFT_SQL_FUNCTION(raft_sql_xid_age);
 
 bool
 raft_sees_group_xids(void)
@@ -66,22 +65,6 @@ raft_sql_current_xact_id_if_assigned(PG_FUNCTION_ARGS)
 	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		PG_RETURN_NULL();
 	return raft_sql_current_xact_id(fcinfo);
-}
-
-/*
- * Replaces age(xid).  An xid that the leader has yet to assign comes from an earlier leader, whose
- * counter this server could not reach.  It counts as infinitely old, like a frozen one, so that a
- * loader finds all rows younger than its mark.
- */
-Datum
-raft_sql_xid_age(PG_FUNCTION_ARGS)
-{
-	int32		age = DatumGetInt32(xid_age(fcinfo));
-
-	if (age < 0 && TransactionIdFollows(PG_GETARG_TRANSACTIONID(0), ReadNextTransactionId()) &&
-		raft_xids_are_ready(raft_group_find_unlocked(MyDatabaseId)))
-		PG_RETURN_INT32(PG_INT32_MAX);
-	PG_RETURN_INT32(age);
 }
 
 /* --- pg_current_snapshot() --- */
@@ -132,7 +115,7 @@ raft_sql_current_snapshot(PG_FUNCTION_ARGS)
 
 			/*
 			 * The rows that the applier is still storing have an xmin of at least our own.  That
-			 * does not matter where raft_standby_check_xmin() refuses to compare it.
+			 * does not matter where raft_check_xmin_filter() refuses to compare it.
 			 */
 			raft_applied_read_as_of(&applied, snapshot);
 			xmax = raft_xids_are_out_of_reach(&applied) ? applied.xid_horizon :

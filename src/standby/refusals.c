@@ -16,13 +16,9 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
-#include "nodes/nodeFuncs.h"
-#include "optimizer/optimizer.h"
-#include "replication/builtins/xids.h"
 #include "replication/commit/fence.h"
 #include "session/read_only.h"
 #include "session/termination.h"
-#include "session/transaction_ids.h"
 #include "util/execution.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -97,38 +93,6 @@ raft_standby_check_tables(const List *range_table)
 			raft_refuse_transaction("It is serializable, and began before this node led.");
 		}
 	}
-}
-
-/* Returns true if the plan filters a user's permanent table by xmin.  A walker of PlanStates. */
-static bool
-filters_by_xmin(PlanState *node, void *context)
-{
-	if (IsA(node, SeqScanState) || IsA(node, IndexScanState) || IsA(node, BitmapHeapScanState) ||
-		IsA(node, TidRangeScanState) || IsA(node, SampleScanState))
-	{
-		Relation	table = ((ScanState *) node)->ss_currentRelation;
-		Bitmapset  *columns = NULL;
-
-		pull_varattnos((Node *) node->plan->qual, ((Scan *) node->plan)->scanrelid, &columns);
-		if (bms_is_member(MinTransactionIdAttributeNumber - FirstLowInvalidHeapAttributeNumber, columns) &&
-			RelationIsPermanent(table) && !IsCatalogRelation(table))
-			return true;
-	}
-	return planstate_tree_walker(node, filters_by_xmin, context);
-}
-
-void
-raft_standby_check_xmin(PlanState *plan)
-{
-	RaftApplied applied;
-
-	if (!raft_shows_read_only() || !filters_by_xmin(plan, NULL) || !raft_sees_group_xids())
-		return;
-	raft_applied_read(&applied);
-	if (raft_xids_are_out_of_reach(&applied))
-		refuse(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "filter rows by xmin",
-			   "This server's transaction ids are too far behind the leader's, so new rows would "
-			   "look old.");
 }
 
 void

@@ -93,10 +93,4 @@ extern bool raft_is_backup_tool(void);
 extern void raft_standby_check_tables(const List *range_table);
 extern void raft_standby_check_statement(const Node *statement);
 
-/*
- * Raises ERROR 55000 if a query selects rows by xmin, as an incremental loader does, on a follower that
- * could not follow the leader's xid counter.
- */
-extern void raft_standby_check_xmin(PlanState *plan);
-
 #endif							/* RAFT_STANDBY_H */

@@ -32,6 +32,7 @@
 #include "status/findings.h"
 #include "storage/fd.h"
 #include "util/secrets.h"
+#include "util/setting_files.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/tuplestore.h"

@@ -23,7 +23,9 @@ UNION ALL
 (SELECT DISTINCT ON (lower(f.name)) 'file setting', coalesce(s.name, lower(f.name)),
         raft.conceal_secret(f.name, f.setting)
     FROM pg_file_settings f LEFT JOIN pg_settings s ON lower(s.name) = lower(f.name)
-    WHERE NOT raft.is_local_setting(f.name) ORDER BY lower(f.name), f.seqno DESC)
+    WHERE NOT raft.is_local_setting(f.name)
+        AND (f.name, f.setting) <> ('MAX_LOGICAL_REPLICATION_WORKERS', '0')    -- fallback_workers.c
+    ORDER BY lower(f.name), f.seqno DESC)
 UNION ALL
 -- A restart is the last thing that a server with a "missing preload" needs.
 SELECT 'pending restart', name, '' FROM raft.pending_restarts() name

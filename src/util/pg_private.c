@@ -151,6 +151,15 @@ raft_detach_setting(const char *name, int *configured)
 	SETTING(int, name)->variable = configured;
 }
 
+/* Relies on set_config_option(), which calls the hook that it finds in the setting's record. */
+int
+raft_add_check_hook(const char *name, GucIntCheckHook hook)
+{
+	Assert(SETTING(int, name)->check_hook == NULL);
+	SETTING(int, name)->check_hook = hook;
+	return SETTING(int, name)->boot_val;
+}
+
 /*
  * Makes exit_on_error and transaction_timeout have no effect in this process.
  *

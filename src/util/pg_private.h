@@ -114,6 +114,9 @@ extern void raft_set_database_of_processes(const int *pids, int n, Oid from, Oid
  */
 extern void raft_detach_setting(const char *name, int *configured);
 
+/* Gives a check hook to a built-in integer setting that has none, and returns its default. */
+extern int	raft_add_check_hook(const char *name, GucIntCheckHook hook);
+
 /*
  * Makes PostgreSQL forget the role memberships that it has cached during authentication.  The
  * session had no database then, so the cached list does not have pg_database_owner; if it were kept, the

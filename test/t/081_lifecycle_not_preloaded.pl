@@ -142,8 +142,27 @@ is(loaded($leader, user => 'own_session'), 'auto_explain plpgsql', "a role's lib
 
 # --- a member without the library ---
 
+my $launchers =
+  q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ^@ 'logical replication l'};
+my $workers = q{SELECT concat(setting, pending_restart) FROM pg_settings
+	WHERE name = 'max_logical_replication_workers'};
+
+$cluster->define(
+	q{CREATE SUBSCRIPTION feed CONNECTION 'dbname=none' PUBLICATION feed WITH (connect = false)});
+$cluster->becomes(
+	[ $cluster->names ],
+	q{SELECT setting FROM pg_file_settings WHERE name ~* '^max_logical_replication_workers'},
+	0, 'each member that has a subscription allows no workers in its files');
+$cluster->execute($other, 'SELECT pg_reload_conf()');
+is($cluster->value($other, $workers), '4f', 'a subscription changes no setting of a member');
+$cluster->execute($odd, 'ALTER SYSTEM SET max_logical_replication_workers = 3');
+$node->restart;
+is($cluster->value($odd, $workers), '3f', "a member has its users' number of subscription workers");
+$cluster->becomes($odd, $launchers, 1, 'a member starts the launcher of subscriptions');
+
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 $node->restart;
+is($cluster->value($odd, $workers), '0f', 'without the library, it can run no subscription');
 
 my $superuser = getpwuid($<);
 
@@ -225,6 +244,8 @@ is($cluster->error($odd, 'ALTER SYSTEM SET shared_preload_libraries = raft_pg'),
 $node->restart;
 $cluster->settle;
 is($cluster->differences($leader), '', 'the member then equals the others');
+$cluster->execute($leader, $_)
+  foreach 'ALTER SUBSCRIPTION feed SET (slot_name = NONE)', 'DROP SUBSCRIPTION feed';
 
 # The member's own setting makes the Raft snapshot replace the row that holds the fallback settings.
 $cluster->in_database(
@@ -251,5 +272,7 @@ is($cluster->value($odd, $stored), 1, 'its other nodes stay protected');
 $node->safe_psql('postgres', 'DROP EXTENSION raft_pg');
 is($cluster->value($odd, $stored) . $cluster->error($odd, 'CREATE ROLE mine'),
 	0, 'the last DROP EXTENSION leaves a plain server');
+$node->restart;
+is($cluster->value($odd, $workers), '3f', 'that server can run subscriptions again');
 
 done_testing();

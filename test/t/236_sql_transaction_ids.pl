@@ -185,11 +185,17 @@ as_clerk('a', q{INSERT INTO outbox (body) VALUES (NULL)});
 lead_on('d');
 is_beyond(
 	'transaction ids continue on a node that has only a snapshot, and is several epochs behind');
-is( as_clerk(
-		'd', "SELECT count(*) FROM outbox WHERE age(xmin) <= age('$mark'::xid)
-			AND xact = (SELECT max(xact) FROM outbox)"),
-	1,
-	'a loader that goes by age() misses no row on that node');
+like(as_clerk('d', "SELECT count(*) FROM $_"), qr/^55000 /, "as the leader, it refuses $_")
+  foreach "outbox WHERE xmin::text::bigint >= $mark", "outbox WHERE age(xmin) <= age('$mark'::xid)",
+  "outbox, generate_series($mark, $mark) m WHERE xmin::text::bigint >= m",
+  "(SELECT xmin::text::bigint x FROM outbox OFFSET 0) o WHERE x >= $mark";
+my $version = as_clerk('d', 'SELECT xmin FROM outbox ORDER BY xact LIMIT 1');
+is(as_clerk('d', "SELECT count(*) > 0 FROM outbox WHERE $_ = '$version'"),
+	't', "optimistic locking by $_ works there")
+  foreach 'xmin', 'xmin::text::bigint';
+my $loader = 'SELECT count(*) > 0 FROM outbox WHERE xmin::text::bigint >= 0';
+my ($remedy) = $planned->query($loader)->{error}{H} =~ /(ALTER ROLE .*)\.$/;
+is(as_clerk('d', $remedy) // as_clerk('d', $loader), 't', 'a loader that has begun anew goes on');
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
@@ -215,6 +221,7 @@ is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 store_ids(1);
 lead_on('b');
 is_beyond('transaction ids continue on the next leader');
+like(as_clerk('b', $loader), qr/^55000 /, 'that loader is refused again when the ids jump again');
 store_ids(1);
 my $is_passed = 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox';
 ok( $cluster->wait_until('the horizon', sub { on_standby('postgres', $is_passed) eq 't' }),

@@ -23,6 +23,7 @@
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/logicallauncher.h"
 #include "replication/origin.h"
+#include "replication/roles/fallback_workers.h"
 #include "server/instance/node_label.h"
 #include "server/log/log.h"
 #include "server/tables/node.h"
@@ -220,6 +221,7 @@ follow_catalogs(Oid subscription, bool only_tables)
 		LockSharedObject(SubscriptionRelationId, subscription, 0, AccessExclusiveLock);
 		raft_terminate_subscription_workers(subscription);
 		ApplyLauncherWakeupAtCommit();
+		raft_fallback_workers_changed();
 	}
 	if (!exists)
 		pgstat_drop_subscription(subscription);

@@ -30,6 +30,7 @@
 #include "postmaster/postmaster.h"
 #include "replication/apply/apply.h"
 #include "replication/ddl/local_statements.h"
+#include "replication/roles/fallback_workers.h"
 #include "replication/walsender.h"
 #include "server/group/status.h"
 #include "server/instance/node_label.h"
@@ -37,6 +38,7 @@
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "util/injection_point.h"
+#include "util/setting_files.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -278,6 +280,7 @@ alter_system(const void *arg, const ErrorData *unused)
 	check_value(row[SETTING_NAME], row[SETTING_VALUE]);
 	raft_injection_point("alter_system");
 	AlterSystemSetConfigFile(&(AlterSystemStmt) {T_AlterSystemStmt, &set});
+	raft_fallback_workers_changed();
 	raft_session_commit();
 }
 

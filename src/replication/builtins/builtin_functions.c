@@ -59,7 +59,6 @@ typedef enum Purpose
 	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
 	FOR_WAL_FILES = 32,			/* from SQL version 1.1 on; see raft_sql_server_lsn() */
 	FOR_NEW_SLOTS = 64,			/* from SQL version 1.1 on, at any wal_level */
-	FOR_AGE = FOR_NEW_SLOTS,	/* from SQL version 1.1 on; see raft_sql_xid_age() */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_STATUS = FOR_STANDBY,	/* always, since pg_xact is wrong after any failover */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
@@ -84,7 +83,6 @@ static const struct
 	{FOR_XIDS, F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
 	{FOR_XIDS | FOR_STATUS, F_PG_XACT_STATUS, "xact_status"},
 	{FOR_XIDS | FOR_STATUS, F_TXID_STATUS, "xact_status"},
-	{FOR_AGE, F_AGE_XID, "xid_age"},
 	{FOR_LEADER, F_PG_NOTIFY, "require_leader"},
 	{FOR_MESSAGES, RAFT_F_EMIT_TEXT, "emit_text"},
 	{FOR_MESSAGES, RAFT_F_EMIT_BYTEA, "emit_bytea"},

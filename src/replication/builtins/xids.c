@@ -91,6 +91,7 @@ struct RaftXids
 	 */
 	pg_atomic_uint64 floor;
 
+	pg_atomic_uint64 xmin_valid_from;	/* copy of that column of raft.applied */
 	pg_atomic_uint64 first;		/* the first id of this term */
 	pg_atomic_uint64 reserved;	/* no later leader gives out an id below this one */
 	pg_atomic_uint64 awaited;	/* the horizon that passes all ended ids that SQL has asked for */
@@ -106,6 +107,7 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&xids->epochs, 0);
 	pg_atomic_init_u32(&xids->were_never_shown, 0);
 	pg_atomic_init_u64(&xids->floor, 0);
+	pg_atomic_init_u64(&xids->xmin_valid_from, 0);
 	pg_atomic_init_u64(&xids->first, 0);
 	pg_atomic_init_u64(&xids->reserved, 0);
 	pg_atomic_init_u64(&xids->awaited, 0);
@@ -200,7 +202,13 @@ raft_xids_bound(const RaftApplied *applied)
 bool
 raft_xids_are_out_of_reach(const RaftApplied *applied)
 {
-	return next_visible_id(applied->xid_epochs) + FOLLOW_DISTANCE < applied->xid_horizon;
+	return raft_xid_is_behind(next_visible_id(applied->xid_epochs), applied->xid_horizon);
+}
+
+bool
+raft_xids_leads_with_valid_xmin(RaftGroup *group)
+{
+	return raft_xids_are_ready(group) && pg_atomic_read_u64(&group->xids->xmin_valid_from) == 0;
 }
 
 void
@@ -410,12 +418,14 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	xmin = raft_full_xid(GetActiveSnapshot()->xmin);
 	raft_builtins_replace(applied.xid_epochs > 0 || xmin < applied.next_xid);
+	raft_applied_read(&applied);	/* pass_earlier_leaders() may have changed xmin_valid_from */
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 
 	raft_assert(next_visible_id(applied.xid_epochs) > applied.next_xid);
 	pg_atomic_write_u64(&group->xids->epochs, applied.xid_epochs);
 	pg_atomic_write_u64(&group->xids->floor, applied.next_xid);
+	pg_atomic_write_u64(&group->xids->xmin_valid_from, applied.xmin_valid_from);
 	pg_atomic_write_u64(&group->xids->first, next_visible_id(applied.xid_epochs));
 	pg_atomic_write_u64(&group->xids->reserved, 0);
 	pg_atomic_write_u64(&group->xids->awaited,

@@ -86,6 +86,9 @@ extern uint64 raft_xids_bound(const RaftApplied *applied);
  */
 extern bool raft_xids_are_out_of_reach(const RaftApplied *applied);
 
+/* Returns true if this node leads, and no row has too low an xmin.  It is cheap, and allows NULL. */
+extern bool raft_xids_leads_with_valid_xmin(RaftGroup *group);
+
 /*
  * Advances this server's xid counter to "next", the leader's next transaction id as SQL sees it,
  * by using up xids.  Does nothing if the counter is less than FOLLOW_DISTANCE or more than

@@ -23,6 +23,7 @@
 #include "server/instance/node_label.h"
 #include "server/net/archives.h"
 #include "util/catalog_rows.h"
+#include "util/setting_files.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
@@ -30,22 +31,6 @@
 #define PRELOAD_SETTING		"shared_preload_libraries"
 
 /* --- shared_preload_libraries --- */
-
-const char *
-raft_setting_in_file(const char *file, const char *name)
-{
-	ConfigVariable *item = NULL;
-	ConfigVariable *last = NULL;
-	const char *value = NULL;
-
-	(void) ParseConfigFile(file, false, NULL, 0, 0, DEBUG1, &item, &last);
-	for (; item != NULL; item = item->next)
-	{
-		if (item->name != NULL && pg_strcasecmp(item->name, name) == 0)
-			value = item->value;
-	}
-	return value;
-}
 
 /* Returns true if a file's shared_preload_libraries lists raft_pg, or "otherwise" if it has none. */
 static bool

@@ -28,10 +28,4 @@ extern void raft_check_archive_setting(const char *name, const char *value);
 /* Returns true if the configuration files, as they are now, have raft_pg preloaded. */
 extern bool raft_files_preload_library(void);
 
-/*
- * Returns the last value that a configuration file, with those that it includes, has for a setting,
- * or NULL.  A relative path begins in the data directory.  Errors in the file are ignored.
- */
-extern const char *raft_setting_in_file(const char *file, const char *name);
-
 #endif							/* RAFT_DDL_LOCAL_STATEMENTS_H */

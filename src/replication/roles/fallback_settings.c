@@ -25,12 +25,14 @@
 #include "catalog/pg_db_role_setting.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
+#include "replication/roles/fallback_workers.h"
 #include "replication/roles/store.h"
 #include "server/instance/node_label.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "util/setting_files.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
 
@@ -163,7 +165,10 @@ void
 raft_fallback_settings_after_update(void)
 {
 	if (raft_sql_version() > 0 && raft_database_is_member(MyDatabaseId))
+	{
 		raft_fallback_settings_store();
+		raft_fallback_workers_changed();
+	}
 }
 
 void
@@ -184,6 +189,7 @@ raft_fallback_settings_release(Oid database)
 	}
 	if (raft_fallback_settings_exist())
 		replace_settings(NIL);
+	raft_fallback_workers_changed();
 }
 
 void
@@ -200,6 +206,8 @@ raft_fallback_settings_utility(const RaftUtility *call)
 	raft_utility_next(call);
 	if (keeps)
 		raft_fallback_settings_store();
+	if (IsA(statement, AlterSystemStmt) || IsA(statement, CreateSubscriptionStmt))
+		raft_fallback_workers_changed();
 }
 
 /* --- in a process --- */
@@ -244,7 +252,7 @@ raft_fallback_settings_ignore(void)
 }
 
 void
-raft_fallback_settings_undo(const char *(*configured) (const char *name))
+raft_fallback_settings_undo(void)
 {
 	if (!raft_fallback_settings_exist())
 		return;
@@ -256,7 +264,7 @@ raft_fallback_settings_undo(const char *(*configured) (const char *name))
 		if (value_in_row(shared_row(), name) != NULL ||
 			strcmp(GetConfigOption(name, false, false), overridden[i].ours) != 0)
 			continue;
-		value = configured(name);
+		value = raft_setting_in_files(name);
 
 		/* This leaves a value alone that comes from the role, the database or the client. */
 		SetConfigOption(name, value != NULL ? value : overridden[i].built_in, PGC_SUSET,

@@ -36,14 +36,13 @@ extern void raft_fallback_settings_after_update(void);
 /* Removes the fallback settings, unless a database other than this one is a node. */
 extern void raft_fallback_settings_release(Oid database);
 
-/* A utility handler that keeps the fallback settings up to date through ALTER ... SET and RESET. */
+/* A utility handler that keeps the fallback settings, and fallback_workers.c, up to date. */
 extern void raft_fallback_settings_utility(const RaftUtility *call);
 
 /*
  * Gives this session the values that the fallback settings have overridden, in a server that has
- * not preloaded the library.  configured() must return a setting's value in the configuration
- * files, or NULL.
+ * not preloaded the library.
  */
-extern void raft_fallback_settings_undo(const char *(*configured) (const char *name));
+extern void raft_fallback_settings_undo(void);
 
 #endif							/* RAFT_ROLES_FALLBACK_SETTINGS_H */

@@ -518,7 +518,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	bool		is_repair = request->least == 0;	/* requested by raft_repair()? */
 	List	   *roles;
 	RaftGroupInstalled *description;
-	RaftSeenXids seen = {.has_gap = true};
+	RaftSeenXids seen = {.has_gap = true,.has_all_rows = true};
 	uint64		next_xid;
 	bool		must_reach;
 	bool		may_catch_up;

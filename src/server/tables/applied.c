@@ -43,7 +43,8 @@ enum
 	APPLIED_XID_HORIZON,
 	APPLIED_XIDS_COMPLETE,
 	APPLIED_RECENT_XIDS,
-	APPLIED_ROLES_INDEX
+	APPLIED_ROLES_INDEX,
+	APPLIED_XMIN_VALID_FROM
 };
 
 /*
@@ -111,6 +112,7 @@ raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot)
 	applied->xids_complete = added_number(values, nulls, APPLIED_XIDS_COMPLETE);
 	applied->recent_xids = (const bytea *) DatumGetPointer(values[APPLIED_RECENT_XIDS]);
 	applied->roles_index = added_number(values, nulls, APPLIED_ROLES_INDEX);
+	applied->xmin_valid_from = added_number(values, nulls, APPLIED_XMIN_VALID_FROM);
 	applied->seen = NULL;
 	table_close(relation, AccessShareLock);
 }
@@ -169,6 +171,28 @@ store_seen_xids(const RaftSeenXids *seen, Datum *values, bool *nulls)
 	nulls[APPLIED_RECENT_XIDS] = recent == NULL;
 }
 
+/*
+ * Returns the new raft.applied.xmin_valid_from.  "values" is the new row, except that it still has
+ * the old number of epochs.
+ */
+static uint64
+xmin_valid_from(const RaftApplied *applied, const Datum *values, const bool *nulls)
+{
+	uint64		epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
+	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionId());
+
+	/* The lower 32 bits of the ids, which a loader compares with xmin, may be going back. */
+	if (applied->xid_epochs > epochs)
+		return xid + (applied->xid_epochs << 32);
+
+	/* This transaction's rows get a lower xmin than they had on the leader. */
+	if (raft_xid_is_behind(xid + (epochs << 32), added_number(values, nulls, APPLIED_XID_HORIZON)))
+		return DatumGetUInt64(values[APPLIED_NEXT_XID]);
+	if (applied->seen != NULL && applied->seen->has_all_rows && epochs == 0)
+		return 0;
+	return added_number(values, nulls, APPLIED_XMIN_VALID_FROM);
+}
+
 void
 raft_applied_store(RaftIndex before, const RaftApplied *applied)
 {
@@ -195,6 +219,8 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 	values[APPLIED_OLDEST_CHUNK] = UInt64GetDatum(applied->oldest_chunk);
 	if (applied->next_xid > DatumGetUInt64(values[APPLIED_NEXT_XID]))
 		values[APPLIED_NEXT_XID] = UInt64GetDatum(applied->next_xid);
+	values[APPLIED_XMIN_VALID_FROM] = UInt64GetDatum(xmin_valid_from(applied, values, nulls));
+	nulls[APPLIED_XMIN_VALID_FROM] = false;
 	if (applied->xid_epochs > DatumGetUInt64(values[APPLIED_XID_EPOCHS]))
 		values[APPLIED_XID_EPOCHS] = UInt64GetDatum(applied->xid_epochs);
 	values[APPLIED_ROLES_INDEX] = UInt64GetDatum(applied->roles_index);

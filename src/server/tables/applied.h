@@ -23,6 +23,7 @@ typedef struct RaftSeenXids
 	uint64		unnamed_below;	/* ids below this one may have committed without being named */
 	uint64		own_next;		/* beyond the ids that this node's sessions have committed */
 	bool		has_gap;		/* were some of those entries not looked at? */
+	bool		has_all_rows;	/* does this transaction store all rows anew? */
 } RaftSeenXids;
 
 /* The one row of raft.applied. */
@@ -49,6 +50,7 @@ typedef struct RaftApplied
 	uint64		xid_horizon;	/* all transactions below this id have ended, or are prepared */
 	uint64		xids_complete;	/* all commits from this id on are recorded; 0 = unknown */
 	const bytea *recent_xids;	/* see committed_xids.h */
+	uint64		xmin_valid_from;	/* comparing xmin with a lower id can miss rows on this node */
 
 	const RaftSeenXids *seen;	/* NULL stands for a gap */
 } RaftApplied;
@@ -68,6 +70,16 @@ extern void raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot);
  * values.
  */
 extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
+
+/*
+ * Returns true if a node that gives out this id has not been able to follow the leader to a horizon.
+ * The margin is for entries that do not name their ids (FOLLOW_DISTANCE in builtins/xids.c).
+ */
+static inline bool
+raft_xid_is_behind(uint64 id, uint64 horizon)
+{
+	return id + 4096 < horizon;
+}
 
 /*
  * Returns the highest applied index: applied->index, or the last entry that the bitmap

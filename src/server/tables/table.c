@@ -75,7 +75,8 @@ const RaftTable raft_applied_table = {"applied", RAFT_DELETE_NOBODY, COLUMNS(
 	{"xid_horizon", INT8OID, RAFT_ADDED},
 	{"xids_complete", INT8OID, RAFT_ADDED},
 	{"recent_xids", BYTEAOID, RAFT_ADDED},
-	{"roles_index", INT8OID, RAFT_ADDED}
+	{"roles_index", INT8OID, RAFT_ADDED},
+	{"xmin_valid_from", INT8OID, RAFT_ADDED}
 )};
 
 const RaftTable raft_committed_xids_table = {"committed_xids", RAFT_DELETE_NOBODY, COLUMNS(

@@ -97,7 +97,7 @@ extern const RaftTable raft_settings_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */
-#define RAFT_TABLE_MAX_COLUMNS	14
+#define RAFT_TABLE_MAX_COLUMNS	15
 
 /*
  * True while it is this session's turn in the commit order.  All later commits would share its wait for a lock, so

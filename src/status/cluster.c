@@ -197,6 +197,34 @@ clean_messages(RaftAnswer *report)
 	}
 }
 
+/* A member whose report we await, and the time after which we wait no longer. */
+typedef struct Awaited
+{
+	RaftGroup  *group;			/* may be NULL */
+	RaftNodeId	id;
+	RaftTime	until;
+} Awaited;
+
+/*
+ * Returns true if the Awaited member answers on its stream.  Its server is then only busy, and must
+ * not be called unreachable so soon, since the remedy for that is to start or replace it.
+ */
+static bool
+is_only_slow(const void *arg)
+{
+	const Awaited *awaited = arg;
+	RaftGroupLinks links = {0};
+
+	if (awaited->group != NULL && raft_now() < awaited->until)
+		raft_group_get_links(awaited->group, &links);
+	for (int i = 0; i < links.n; i++)
+	{
+		if (links.of[i].id == awaited->id)
+			return links.of[i].link == RAFT_LINK_STREAMING && !links.of[i].is_silent;
+	}
+	return false;
+}
+
 /*
  * Finds the servers, and gets the report of each.  If the database of their connection strings has
  * another encoding, we turn off the conversion, which would change or reject names of databases.
@@ -205,6 +233,7 @@ static void
 ask_for_reports(RaftCluster *cluster, bool whole_server)
 {
 	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+	Awaited		awaited[RAFT_MAX_MEMBERS];
 
 	/* Our report comes first: if it shows the node running, the members are from its log. */
 	RaftAnswer *own = raft_own_report(whole_server);
@@ -220,8 +249,12 @@ ask_for_reports(RaftCluster *cluster, bool whole_server)
 	{
 		const RaftGroupMember *member = &cluster->servers[i].member;
 
+		awaited[i] = (Awaited) {group != NULL ? group : raft_my_group(), member->id,
+		raft_deadline_in(4 * raft_connect_timeout_ms)};
 		if (i != cluster->self)
-			answers[n++] = (RaftAnswer) {member->name, member->conninfo, query,.check = RAFT_REFUSE_OTHER_GROUP,.group = group};
+			answers[n++] = (RaftAnswer) {member->name, member->conninfo, query,
+				.check = RAFT_REFUSE_OTHER_GROUP,.group = group,
+			.extends_timeout = is_only_slow,.extends_timeout_arg = &awaited[i]};
 	}
 	raft_cluster_ask(answers, n, cluster->self >= 0 ? cluster->servers[cluster->self].member.name : raft_node_name,
 					 raft_connect_timeout_ms);

@@ -295,6 +295,12 @@ reports("$odd not checked; $cache",
 	'a server whose checks take too long is not called unreachable');
 $locker->close;
 
+run($odd, q{ALTER SYSTEM SET pre_auth_delay = 3; SELECT pg_reload_conf()});
+$cluster->wait_for($odd, q{SELECT current_setting('pre_auth_delay') = '3s'});
+isnt($cluster->value($leader, "SELECT state FROM raft_cluster WHERE node = '$odd'") // 'unreachable',
+	'unreachable', 'a server whose logins are slow is not called unreachable');
+run($odd, q{ALTER SYSTEM RESET pre_auth_delay; SELECT pg_reload_conf()});
+
 run($third, 'SELECT raft_stop()', 'billing');
 reports(
 	"billing $third not running; $cache",

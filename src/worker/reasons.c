@@ -216,7 +216,7 @@ unfitness(RaftNode *node, const RaftEvent *event)
 		return psprintf("cannot serve clients: %s", node->status.unavailable);
 	if (node->published.health >= RAFT_LAGGING)
 		return "is lagging";
-	return raft_shared->summary.n_unserved > 0 ? "cannot serve a logical slot" : NULL;
+	return raft_groups_summary().n_unserved > 0 ? "cannot serve a logical slot" : NULL;
 }
 
 /* Returns why this node transfers its leadership to "successor". */

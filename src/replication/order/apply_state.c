@@ -14,6 +14,7 @@
 
 #include "access/xact.h"
 #include "storage/ipc.h"
+#include "util/injection_point.h"
 #include "util/threshold.h"
 
 /* Values of RaftApplying.worker: which worker may change the database. */
@@ -137,15 +138,28 @@ raft_applying_check_roles(RaftGroup *group, bool is_wanted)
 	return pg_atomic_exchange_u32(&group->applying->checks_roles, is_wanted);
 }
 
+/*
+ * Publishes that this process works from now on, with a memory barrier.  Returns false if the other
+ * worker does.
+ */
+static bool
+claim(RaftGroup *group)
+{
+	uint64		expected = my_since;
+	uint64		now = raft_now();
+	bool		is_ours = pg_atomic_compare_exchange_u64(&group->applying->since, &expected, now);
+
+	my_since = is_ours ? now : 0;
+	return is_ours;
+}
+
 bool
 raft_applying_begin(RaftGroup *group)
 {
 	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 	{
-		my_since = raft_now();
-		pg_atomic_write_u64(&group->applying->since, my_since);
-		pg_memory_barrier();
-		if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
+		raft_injection_point("applier_begins");
+		if (claim(group) && pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 			return true;
 	}
 	raft_applying_end(group);	/* clear any start time that this process has published */
@@ -155,10 +169,7 @@ raft_applying_begin(RaftGroup *group)
 void
 raft_applying_end(RaftGroup *group)
 {
-	/*
-	 * Clear the start time only if this process stored it; the snapshot worker may have replaced
-	 * it.
-	 */
+	/* Clear the start time only if this process has stored it. */
 	(void) pg_atomic_compare_exchange_u64(&group->applying->since, &my_since, 0);
 	my_since = 0;
 	raft_group_set_starting(group, false);
@@ -260,11 +271,9 @@ raft_applying_acquire(RaftGroup *group)
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_WANTED);
 	pg_memory_barrier();
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while (pg_atomic_read_u64(&group->applying->since) != 0)
+	while (!claim(group))
 		ConditionVariableSleep(&group->applied_cv, wait_event);
 	ConditionVariableCancelSleep();
-	my_since = raft_now();
-	pg_atomic_write_u64(&group->applying->since, my_since);
 	Assert(pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_WANTED);
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_SNAPSHOT);
 }

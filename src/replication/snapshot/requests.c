@@ -11,6 +11,8 @@
  */
 #include "raft_pg.h"
 
+#include <signal.h>
+
 #include "miscadmin.h"
 #include "replication/snapshot/shared.h"
 #include "server/group/history.h"
@@ -156,10 +158,16 @@ raft_snapshot_finish(RaftGroup *group, uint64 request)
 void
 raft_snapshot_cancel(RaftGroup *group, uint64 request)
 {
+	pid_t		worker;
+
 	if (raft_snapshot_is_finished(group, request))
 		return;
-	raft_group_dismiss_snapshot_worker(group);
+
+	/* The next request may come at any moment, and must keep both its flag and its worker. */
 	raft_snapshot_finish(group, request);
+	worker = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
+	if (worker != 0 && raft_snapshot_last_request(group) == request)
+		kill(worker, SIGTERM);
 }
 
 void

@@ -291,17 +291,6 @@ raft_group_restart_now(RaftGroup *group)
 }
 
 void
-raft_group_dismiss_snapshot_worker(RaftGroup *group)
-{
-	pid_t		pid;
-
-	pg_atomic_write_u32(&group->snapshot_wanted, 0);
-	pid = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
-	if (pid != 0)
-		kill(pid, SIGTERM);
-}
-
-void
 raft_launcher_wake(void)
 {
 	Latch	   *latch;

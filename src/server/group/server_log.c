@@ -172,7 +172,7 @@ release_event(Event *event, RaftTime now)
 	pg_atomic_uint64 *reported_at = &raft_shared->reported_at[event->subject];
 	RaftTime	reported = pg_atomic_read_u64(reported_at);
 	RaftTime	covered_until = reported == 0 ? 0 :
-		reported + COVER_TIME + COVER_TIME_PER_GROUP * raft_shared->summary.n_running;
+		reported + COVER_TIME + COVER_TIME_PER_GROUP * raft_groups_summary().n_running;
 
 	if (event->message == NULL)
 	{

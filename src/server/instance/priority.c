@@ -150,17 +150,21 @@ raft_server_is_missing_roles(void)
 static RaftGroupsSummary
 summarize_groups(bool is_main)
 {
-	RaftGroupsSummary summary = {0};
+	RaftGroupsSummary summary = {.whole = 0};
 
 	if (!is_main && raft_now() < pg_atomic_read_u64(&raft_shared->summary_expires))
-		return raft_shared->summary;
+	{
+		pg_read_barrier();
+		return raft_groups_summary();
+	}
 	foreach_group(group)
 	{
 		summary.n_running += group->state == RAFT_GROUP_RUNNING;
 		summary.n_unserved += raft_group_n_unserved(group);
 		summary.leads |= raft_group_role(group) == RAFT_LEADER;
 	}
-	raft_shared->summary = summary;
+	pg_atomic_write_u64(&raft_shared->summary, summary.whole);
+	pg_write_barrier();
 	pg_atomic_write_u64(&raft_shared->summary_expires,
 						raft_deadline_in(2 * raft_heartbeat_interval_ms));
 	return summary;
@@ -171,7 +175,7 @@ raft_idle_heartbeat_interval(void)
 {
 	RaftTime	interval = (RaftTime) raft_heartbeat_interval_ms * 1000;
 
-	return Max(interval, Min(interval * raft_shared->summary.n_running / IDLE_GROUPS_PER_HEARTBEAT,
+	return Max(interval, Min(interval * raft_groups_summary().n_running / IDLE_GROUPS_PER_HEARTBEAT,
 							 raft_election_timeout() / IDLE_HEARTBEATS_PER_TIMEOUT));
 }
 

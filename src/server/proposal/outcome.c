@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "server/group/health.h"
 #include "server/group/status.h"
+#include "server/log/log.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/proposal/outcome.h"
@@ -260,22 +261,30 @@ describe_retention(RaftGroup *group)
 	return raft_describe_retention(group, &status->retention);
 }
 
+bool
+raft_entry_is_committed(RaftGroup *group, RaftIndex index, RaftTerm term)
+{
+	RaftEntry	entry;
+
+	if (index == 0 || raft_group_ready(group) < index)
+		return false;
+	pg_read_barrier();
+	return raft_group_term(group) == term ||
+		(raft_log_get_entry(group->log, group->log_file, index, &entry) && entry.term == term);
+}
+
 /*
  * Raises ERROR 08007 for a command that the node worker had taken, but whose wait ended before its
  * result was known.  The message says whether the command is known to be applied, known to be
  * committed, or neither.
- *
- * The command is committed if result->is_committed says so, or if its index is committed now and
- * the node is still in the term of the command's entry: a term has only one leader, so no other
- * entry can have replaced it.
  */
 static void
 report_open(RaftGroup *group, const RaftProposalResult *result)
 {
 	unsigned long long index = result->index;
 	unsigned long long term = result->term;
-	bool		is_committed_now = index != 0 && raft_group_ready(group) >= index &&
-		raft_group_term(group) == term && group->database == MyDatabaseId;
+	bool		is_committed_now = raft_entry_is_committed(group, index, term) &&
+		group->database == MyDatabaseId;
 	bool		committed = is_committed_now || result->is_committed;
 	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
 		result->outcome == RAFT_OUTCOME_FAILED ||

@@ -106,4 +106,10 @@ extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
  */
 extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *retention);
 
+/*
+ * Returns true if this node knows that the entry with this index and term is committed.  A term has
+ * only one leader, so we need to look into the log only after a later one has begun.
+ */
+extern bool raft_entry_is_committed(RaftGroup *group, RaftIndex index, RaftTerm term);
+
 #endif							/* RAFT_OUTCOME_H */

@@ -176,22 +176,6 @@ forward_again(RaftGroup *group, const Proposal *proposal)
 		raft_group_wake_node(group);
 }
 
-/*
- * Returns true if this node knows that the entry with this index and term is committed.  A term has
- * only one leader, so we need to look into the log only after a later one has begun.
- */
-static bool
-is_committed(RaftGroup *group, RaftIndex index, RaftTerm term)
-{
-	RaftEntry	entry;
-
-	if (index == 0 || raft_group_ready(group) < index)
-		return false;
-	pg_read_barrier();
-	return raft_group_term(group) == term ||
-		(raft_log_get_entry(group->log, group->log_file, index, &entry) && entry.term == term);
-}
-
 /* Returns the shorter of two timeouts, of which the first may be -1 for none. */
 static long
 shorter_timeout(long timeout, long other)
@@ -221,7 +205,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 		{
 			ConditionVariablePrepareToSleep(&group->status_cv);
 			if (raft_slot_place(group->slots, raft_my_backend_slot(), &index, &term) &&
-				is_committed(group, index, term))
+				raft_entry_is_committed(group, index, term))
 				return;
 		}
 		if (raft_slot_is_settled(group->slots) || is_missing_leader(group, proposal) ||
@@ -378,7 +362,7 @@ raft_propose_committed(RaftGroup *group, uint8 kind, const char *data, Size size
 
 	propose_command(group, &proposal, &result);
 	ConditionVariableCancelSleep();
-	if (!result.is_committed && !is_committed(group, result.index, result.term))
+	if (!result.is_committed && !raft_entry_is_committed(group, result.index, result.term))
 		raft_proposal_check(group, &result);
 	return result.index;
 }

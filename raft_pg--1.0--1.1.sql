@@ -27,6 +27,9 @@ COMMENT ON COLUMN raft.applied.roles_index
     IS 'no later entry that is applied has changed the roles; 0 or null if that is unknown';
 COMMENT ON COLUMN raft.applied.xmin_valid_from
     IS 'a comparison of xmin with a lower transaction id can miss rows on this node';
+ALTER TABLE raft.peers ADD COLUMN architecture bigint;
+COMMENT ON COLUMN raft.peers.architecture
+    IS 'a hash of the name of its processor architecture; 0 or null if that is unknown';
 ALTER TABLE raft.in_doubt ADD COLUMN xid bytea;
 ALTER TABLE raft.in_doubt ALTER xid SET STORAGE MAIN;    -- it is read without a snapshot
 COMMENT ON COLUMN raft.in_doubt.xid IS 'its transaction ids, in part 0';

@@ -33,7 +33,7 @@
 #   make check-deb                install them in a private view of this machine, and adopt a
 #                                 database as the manual says; needs root
 #   make rpm                      build RPMs in build/, and check them with rpmlint
-#   make check-arm                cross-compile for ARM; run unit tests and simulator under QEMU
+#   make check-arm                cross-compile for ARM; run the simulator and a mixed group under QEMU
 #   make site                     build the manual as a site with a search, in build/site
 #   make check-site               test its links, code and search in Chromium
 #   make check-containers [PARTS='image compose kubernetes']

@@ -453,20 +453,20 @@ prepare_commit()
         as_user make -s -C "$tree" PG_CONFIG="$commit_bin/pg_config" "$@" install </dev/null
 }
 
-# Builds and installs the last release in $work/release, if the history has it; then sets
-# "released_bin" to its programs.  It runs only for seconds, so it is not worth optimizing.
+# prepare_release name: builds and installs the commit that test/released/name has, if the history has
+# it; then sets "released_bin" to its programs.  It runs only for seconds, so it is not worth optimizing.
 # Several scripts may call this at once; the first one builds, and the others wait for that.
 prepare_release()
 {
-    local commit commit_bin COVERAGE= WITHOUT_LTO=1 record=$work/release.bin
+    local commit commit_bin COVERAGE= WITHOUT_LTO=1 record=$work/release-$1.bin
 
-    commit=$(<"$top/test/released/commit")
+    commit=$(<"$top/test/released/$1")
     has_commit "$commit" || return 0
     (
         flock 6
         [ -s "$record" ] ||
-            { prepare_commit "$commit" release 'COPT=-O0 -g1 -MD' && echo "$commit_bin" >"$record"; }
-    ) 6>"$work/release.lock" && released_bin=$(<"$record")
+            { prepare_commit "$commit" "release-$1" 'COPT=-O0 -g1 -MD' && echo "$commit_bin" >"$record"; }
+    ) 6>"$work/release-$1.lock" && released_bin=$(<"$record")
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

@@ -14,6 +14,7 @@
 #include "api/row.h"
 #include "command/propose/commands.h"
 #include "miscadmin.h"
+#include "replication/catalog/portability.h"
 #include "replication/roles/cross_group.h"
 #include "session/preconditions.h"
 #include "session/read_only.h"
@@ -100,6 +101,8 @@ propose_name(FunctionCallInfo fcinfo, const char *function, uint8 kind, const ch
 {
 	RaftNewEntry entry = {kind, name, strlen(name)};
 
+	if (kind == RAFT_ENTRY_SET_APPLY && raft_my_group() != NULL)
+		raft_portability_check_function(name);
 	PG_RETURN_INT64((int64) raft_propose_applied(function, entry, timeout_arg(fcinfo, 1)));
 }
 

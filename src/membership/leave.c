@@ -35,6 +35,7 @@
 #include "server/tables/table.h"
 #include "session/preconditions.h"
 #include "session/termination.h"
+#include "util/architecture.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
@@ -265,7 +266,10 @@ leave_group(bool cascade, const RaftCall *others)
 	raft_note_left();
 	unlabel_other_databases();
 	if (raft_replicated_databases() == NIL)
+	{
 		raft_role_keys_remove();
+		raft_architecture_forget();
+	}
 	if (is_counted)
 		ereport(WARNING,
 				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),

@@ -49,6 +49,7 @@
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/shmem.h"
+#include "util/pg_private.h"
 #include "utils/snapmgr.h"
 
 typedef enum PrimaryOnlyState
@@ -263,8 +264,12 @@ await_leadership(void)
 	UnlockSharedObject(DatabaseRelationId, MyDatabaseId, 0, RowExclusiveLock);
 	do
 	{
+		/* A subscription would otherwise keep this server's dead rows for as long as we wait. */
+		int			timeout = raft_subscription_release_dead_tuples() ? WL_TIMEOUT : 0;
+
 		InvalidateCatalogSnapshot();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | timeout,
+						 wal_retrieve_retry_interval, wait_event);
 		ConditionVariableCancelSleep();
 		ResetLatch(MyLatch);
 		raft_handle_interrupts();

@@ -12,6 +12,7 @@
  */
 #include "session/xmin_filter.h"
 
+#include "access/sysattr.h"
 #include "catalog/catalog.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"

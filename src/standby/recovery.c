@@ -88,9 +88,8 @@ raft_is_backup_tool(void)
 		may_back_up() && !(raft_preloaded && is_listed());
 }
 
-/* Returns true if this node is to look like a standby to the session. */
-static bool
-sees_standby(void)
+bool
+raft_sees_standby(void)
 {
 	if (raft_is_backup_tool())
 		return false;
@@ -173,7 +172,7 @@ raft_sql_is_in_recovery(PG_FUNCTION_ARGS)
 {
 	PGFunction	original = raft_builtin_original(fcinfo);
 
-	return sees_standby() ? BoolGetDatum(true) : original(fcinfo);
+	return raft_sees_standby() ? BoolGetDatum(true) : original(fcinfo);
 }
 
 /*
@@ -185,7 +184,7 @@ raft_sql_is_wal_replay_paused(PG_FUNCTION_ARGS)
 {
 	PGFunction	original = raft_builtin_original(fcinfo);
 
-	return sees_standby() ? BoolGetDatum(false) : original(fcinfo);
+	return raft_sees_standby() ? BoolGetDatum(false) : original(fcinfo);
 }
 
 /* Replaces pg_get_wal_replay_pause_state(), like raft_sql_is_wal_replay_paused(). */
@@ -194,7 +193,7 @@ raft_sql_get_wal_replay_pause_state(PG_FUNCTION_ARGS)
 {
 	PGFunction	original = raft_builtin_original(fcinfo);
 
-	return sees_standby() ? CStringGetTextDatum("not paused") : original(fcinfo);
+	return raft_sees_standby() ? CStringGetTextDatum("not paused") : original(fcinfo);
 }
 
 /*
@@ -212,7 +211,7 @@ raft_sql_last_xact_replay_timestamp(PG_FUNCTION_ARGS)
 	RaftApplierStatus applier;
 	RaftEntry	entry;
 
-	if (!sees_standby())
+	if (!raft_sees_standby())
 		return original(fcinfo);
 	if (!raft_preloaded || (group = raft_my_group()) == NULL || group->is_witness)
 		PG_RETURN_NULL();
@@ -354,7 +353,7 @@ raft_sql_last_wal_receive_lsn(PG_FUNCTION_ARGS)
 
 	if (raft_sees_positions())
 		PG_RETURN_LSN(raft_position_of(get_progress().received));
-	if (sees_standby())
+	if (raft_sees_standby())
 		PG_RETURN_NULL();
 	return original(fcinfo);
 }
@@ -372,7 +371,7 @@ raft_sql_last_wal_replay_lsn(PG_FUNCTION_ARGS)
 
 	if (raft_sees_positions() && (applied = get_progress().applied) != 0)
 		PG_RETURN_LSN(raft_position_of(applied));
-	if (sees_standby())
+	if (raft_sees_standby())
 		PG_RETURN_NULL();
 	return original(fcinfo);
 }

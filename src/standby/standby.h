@@ -14,6 +14,7 @@
 #include "access/xlogdefs.h"
 #include "nodes/execnodes.h"
 #include "server/group/group.h"
+#include "util/utility_handler.h"
 
 /* The number of bytes by which each log entry advances the position. */
 #define RAFT_ENTRY_BYTES	(64 * 1024)
@@ -82,6 +83,9 @@ extern bool raft_may_see_positions(void);
  */
 extern bool raft_sees_positions(void);
 
+/* Returns true if this node is to look like a standby to the session. */
+extern bool raft_sees_standby(void);
+
 /* Returns true if the session belongs to a tool for physical backups, and must see the server. */
 extern bool raft_is_backup_tool(void);
 
@@ -92,5 +96,8 @@ extern bool raft_is_backup_tool(void);
  */
 extern void raft_standby_check_tables(const List *range_table);
 extern void raft_standby_check_statement(const Node *statement);
+
+/* A utility handler that executes WAIT FOR LSN by the log of the group. */
+extern void raft_wait_for_utility(const RaftUtility *call);
 
 #endif							/* RAFT_STANDBY_H */

@@ -201,13 +201,6 @@ typedef RelFileNode RaftRelFile;
 #define raft_lock_table_size()	LockShmemSize()
 #endif
 
-/* Returns a Form_pg_subscription's option retain_dead_tuples, which PostgreSQL 19 added. */
-#if PG_VERSION_NUM >= 190000
-#define raft_retains_dead_tuples(form)	((form)->subretaindeadtuples)
-#else
-#define raft_retains_dead_tuples(form)	false
-#endif
-
 /* The arguments with which one signal handler calls another.  PostgreSQL 19 added the second. */
 #if PG_VERSION_NUM >= 190000
 #define RAFT_SIGNAL_ARGS		postgres_signal_arg, pg_siginfo
@@ -639,6 +632,20 @@ raft_is_repack_of_all(Node *statement, List **options)
 	return false;
 }
 
+/* Returns the table that a REPACK names, and stores its options.  Otherwise returns NULL. */
+static inline RangeVar *
+raft_repacked_table(Node *statement, List **options)
+{
+#if PG_VERSION_NUM >= 190000
+	if (IsA(statement, RepackStmt) && ((RepackStmt *) statement)->relation != NULL)
+	{
+		*options = ((RepackStmt *) statement)->params;
+		return ((RepackStmt *) statement)->relation->relation;
+	}
+#endif
+	return NULL;
+}
+
 /* Returns the table that a RaftClusterStmt names; NULL if it names none, or is a REPACK. */
 static inline RangeVar *
 raft_clustered_table(Node *statement)
@@ -757,7 +764,9 @@ raft_clustered_table(Node *statement)
 	do { \
 		if (wal_level < WAL_LEVEL_LOGICAL) \
 			ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), \
-							errmsg("the slots of a Raft group require \"wal_level\" = \"logical\""))); \
+							errmsg("the slots of a Raft group require \"wal_level\" = \"logical\""), \
+							errdetail("Otherwise followers get only the net effect of a transaction."), \
+							errhint("Set it with raft_alter_system(), and restart the servers."))); \
 		CheckLogicalDecodingRequirements(false); \
 	} while (0)
 #define raft_create_init_decoding_context(plugin, has_snapshot, wal) \

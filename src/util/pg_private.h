@@ -426,6 +426,12 @@ extern RaftSubscriptionWorker raft_subscription_worker(void);
  */
 extern bool raft_subscription_omit_commit(void);
 
+/*
+ * If this process is the worker of a subscription with retain_dead_tuples, lets VACUUM remove the
+ * rows that are dead by now, and returns true.
+ */
+extern bool raft_subscription_release_dead_tuples(void);
+
 /* Sends SIGTERM to the workers of a subscription, and does not wait for their end. */
 extern void raft_terminate_subscription_workers(Oid subscription);
 

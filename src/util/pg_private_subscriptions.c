@@ -11,10 +11,12 @@
 
 #include "catalog/pg_subscription_rel.h"
 #include "postmaster/bgworker.h"
+#include "replication/logicallauncher.h"
 #include "replication/walreceiver.h"
 #include "replication/worker_internal.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
+#include "storage/procarray.h"
 
 /*
  * Describes this process, a subscription's worker.  Relies on the fields that logicalrep_worker_launch() sets, and
@@ -42,6 +44,27 @@ raft_subscription_omit_commit(void)
 		return false;
 	in_remote_transaction = false;
 	return true;
+}
+
+/* Does the end of wait_for_local_flush(), which PostgreSQL 19 has added. */
+bool
+raft_subscription_release_dead_tuples(void)
+{
+#if PG_VERSION_NUM >= 190000
+	LogicalRepWorker *me = MyLogicalRepWorker;
+
+	if (me != NULL && TransactionIdIsValid(me->oldest_nonremovable_xid))
+	{
+		TransactionId oldest = GetOldestActiveTransactionId(false, false);
+
+		SpinLockAcquire(&me->relmutex);
+		me->oldest_nonremovable_xid = oldest;
+		SpinLockRelease(&me->relmutex);
+		ApplyLauncherWakeup();
+		return true;
+	}
+#endif
+	return false;
 }
 
 /*

@@ -22,6 +22,7 @@
 #include "raft_pg.h"
 
 #include "access/genam.h"
+#include "access/generic_xlog.h"
 #include "access/heapam.h"
 #include "access/heapam_xlog.h"
 #include "access/relation.h"
@@ -34,7 +35,9 @@
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "storage/procarray.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
@@ -156,6 +159,67 @@ raft_storage_log_truncate(const List *tables, uint8 flags)
 	XLogRegisterData((char *) oids, record.nrelids * sizeof(Oid));
 	XLogSetRecordFlags(XLOG_INCLUDE_ORIGIN);
 	(void) XLogInsert(RM_HEAP_ID, XLOG_HEAP_TRUNCATE);
+}
+
+/* Makes the TOAST pointers in a row name this TOAST table.  "values" and "nulls" are work space. */
+static void
+repoint_row(HeapTuple row, TupleDesc descriptor, Oid toast, Datum *values, bool *nulls)
+{
+	heap_deform_tuple(row, descriptor, values, nulls);
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		char	   *value = DatumGetPointer(values[i]);
+
+		if (!nulls[i] && TupleDescAttr(descriptor, i)->attlen == -1 &&
+			VARATT_IS_EXTERNAL_ONDISK(value))
+			memcpy(VARDATA_EXTERNAL(value) + offsetof(varatt_external, va_toastrelid), &toast,
+				   sizeof(toast));
+	}
+}
+
+void
+raft_storage_repoint(Relation table)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+	Datum	   *values = palloc(descriptor->natts * sizeof(Datum));
+	bool	   *nulls = palloc(descriptor->natts * sizeof(bool));
+	BufferAccessStrategy strategy = GetAccessStrategy(BAS_BULKWRITE);
+	TransactionId horizon = GetOldestNonRemovableTransactionId(table);
+	BlockNumber n_blocks = RelationGetNumberOfBlocks(table);
+
+	for (BlockNumber block = 0; block < n_blocks; block++)
+	{
+		Buffer		buffer = ReadBufferExtended(table, MAIN_FORKNUM, block, RBM_NORMAL, strategy);
+		Page		page = BufferGetPage(buffer);
+		GenericXLogState *record = NULL;
+		Page		copy = NULL;
+
+		LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
+		for (OffsetNumber at = FirstOffsetNumber; at <= PageGetMaxOffsetNumber(page); at++)
+		{
+			ItemId		item = PageGetItemId(page, at);
+			HeapTupleData row = {.t_len = ItemIdGetLength(item),.t_tableOid = RelationGetRelid(table)};
+
+			if (!ItemIdIsNormal(item))
+				continue;
+			row.t_data = (HeapTupleHeader) PageGetItem(page, item);
+			ItemPointerSet(&row.t_self, block, at);
+
+			/* The row of an aborted transaction may have columns that the table never got. */
+			if (!HeapTupleHasExternal(&row) ||
+				HeapTupleSatisfiesVacuum(&row, horizon, buffer) == HEAPTUPLE_DEAD)
+				continue;
+			if (record == NULL)
+				copy = GenericXLogRegisterBuffer(record = GenericXLogStart(table), buffer, 0);
+			row.t_data = (HeapTupleHeader) PageGetItem(copy, item);
+			repoint_row(&row, descriptor, table->rd_rel->reltoastrelid, values, nulls);
+		}
+		if (record != NULL)
+			GenericXLogFinish(record);
+		UnlockReleaseBuffer(buffer);
+		CHECK_FOR_INTERRUPTS();
+	}
+	FreeAccessStrategy(strategy);
 }
 
 void

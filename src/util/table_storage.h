@@ -124,4 +124,10 @@ extern bool raft_storage_is_empty_unlogged(Relation table);
  */
 extern void raft_storage_lock(Oid table);
 
+/*
+ * Makes all TOAST pointers in a table name its current TOAST table.  A rollback does not undo that,
+ * so the table's file must be new in this transaction.
+ */
+extern void raft_storage_repoint(Relation table);
+
 #endif							/* RAFT_TABLE_STORAGE_H */

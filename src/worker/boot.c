@@ -25,9 +25,11 @@
 #include "server/instance/node_label.h"
 #include "server/net/environment.h"
 #include "server/tables/applied.h"
+#include "server/tables/format_0.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "storage/ipc.h"
+#include "util/architecture.h"
 #include "util/injection_point.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -164,7 +166,11 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		raft_tables_check();
 		found = raft_node_row_read(&stored);
 		if (found)
+		{
+			raft_report_format_0(raft_database_is_alone(MyDatabaseId) ? WARNING : ERROR);
+			raft_architecture_check_files();
 			keep_row(&stored, row);
+		}
 	}
 	if (found)
 	{

@@ -83,7 +83,8 @@ my $harmless            = join '|', (
 	qw(wal_sender_\w+ wal_receiver_timeout output_plugin_libraries password_encryption
 	  scram_iterations allow_in_place_tablespaces dynamic_library_path extension_control_path
 	  extension_destdir composite_type_mismatch raft_pg.on_leader_change raft_pg.keep_session
-	  raft_pg.local_session raft_pg.local_databases raft_pg.backup_tool raft_pg.xmin_from),
+	  raft_pg.local_session raft_pg.local_databases raft_pg.backup_tool raft_pg.xmin_from
+	  raft_pg.portable),
 
 	# each transaction takes these from default_transaction_*
 	qw(transaction_isolation transaction_read_only transaction_deferrable),

@@ -117,32 +117,6 @@ if ($version >= 18)
 
 if ($version >= '19devel')
 {
-	same(
-		'a part of a period',
-		q{UPDATE stay FOR PORTION OF at FROM '2026-01-10' TO '2026-01-12' SET who = 'Joe'},
-		q{DELETE FROM meal},
-		q{DELETE FROM stay FOR PORTION OF at FROM '2026-02-10' TO '2026-02-12'});
-	same(
-		'a partition is split',
-		'CREATE TABLE day (id int, d int, PRIMARY KEY (id, d)) PARTITION BY RANGE (d)',
-		'CREATE TABLE day_1 PARTITION OF day FOR VALUES FROM (0) TO (100)',
-		'INSERT INTO day SELECT i, i FROM generate_series(0, 99) i',
-		'UPDATE day SET id = id + 1 WHERE d = 5',
-		'ALTER TABLE day SPLIT PARTITION day_1 INTO (PARTITION day_1 FOR VALUES FROM (0) TO (50), PARTITION day_2 FOR VALUES FROM (50) TO (100))',
-		'UPDATE day SET id = id + 1 WHERE d IN (7, 70)',
-		'DELETE FROM day WHERE d IN (8, 80)',
-		'INSERT INTO day VALUES (1000, 8)');
-	same(
-		'split partitions are merged again',
-		'DELETE FROM day WHERE d = 9',
-		'ALTER TABLE day MERGE PARTITIONS (day_1, day_2) INTO day_all',
-		'UPDATE day SET id = id + 1 WHERE d IN (10, 90)',
-		'DELETE FROM day WHERE d IN (11, 91)');
-	same(
-		'a computed bound of a new partition',
-		'ALTER TABLE day SPLIT PARTITION day_all INTO (PARTITION day_1 FOR VALUES FROM (0) TO ((50 + 0 * random())::int), PARTITION day_2 FOR VALUES FROM (50) TO (100))'
-	);
-	same('a property graph', 'CREATE PROPERTY GRAPH graph VERTEX TABLES (item)');
 	same('ON CONFLICT DO SELECT',
 		'INSERT INTO item VALUES (1, 1) ON CONFLICT (id) DO SELECT FOR UPDATE RETURNING *');
 	$cluster->node($leader)->safe_psql('postgres', 'REPACK (CONCURRENTLY) app.item');

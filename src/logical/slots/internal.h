@@ -333,8 +333,8 @@ extern void raft_failover_slot_drop(const char *name, bool waits);
 
 /*
  * Called when PostgreSQL has created an ordinary logical slot.  Drops it and raises an ERROR if a
- * failover slot has its name.  Otherwise warns, if the database is replicated, that it exists only
- * on this node.
+ * failover slot has its name, or if wal_level is too low.  Otherwise warns, if the database is
+ * replicated, that it exists only on this node.
  */
 extern void raft_failover_slot_check_local(const char *name);
 

@@ -15,6 +15,7 @@
 #include "commands/dbcommands.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
+#include "replication/writeset/events.h"
 #include "server/group/status.h"
 #include "server/proposal/read.h"
 #include "session/stale_login.h"
@@ -176,11 +177,12 @@ raft_failover_slot_check_local(const char *name)
 	 * This node has no local slot for the failover slot just now, and its consumer must not get
 	 * this one.
 	 */
-	if (raft_failover_slot_find(name) != NULL)
+	if (raft_failover_slot_find(name) != NULL || !raft_keeps_events())
 	{
 		if (MyReplicationSlot == NULL)
 			raft_replication_slot_acquire(name, false);
 		raft_replication_slot_drop();
+		raft_check_decoding_requirements(); /* PostgreSQL 19 is content with a lower wal_level */
 		report_duplicate(name);
 	}
 	ereport(WARNING,

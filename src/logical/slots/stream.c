@@ -117,13 +117,35 @@ note_reached(int stage, XLogRecPtr position)
 		stream.followed[stage] = InvalidXLogRecPtr;
 }
 
-/* Takes note of a standby status update, and ignores hot standby feedback. */
+/*
+ * Answers a subscriber with retain_dead_tuples, which keeps dead rows until it has all transactions
+ * that have committed by now.  A plain server also names those that have a commit time but no
+ * record yet.  We have none such, since a transaction gets its time after its entry has committed.
+ */
+static void
+send_primary_status(void)
+{
+	TimestampTz now = GetCurrentTimestamp();
+	uint64		next_xid = U64FromFullTransactionId(ReadNextFullTransactionId());
+
+	resetStringInfo(&stream.message);
+	pq_sendbyte(&stream.message, 's');
+	pq_sendint64(&stream.message, raft_position_of(raft_group_ready(stream.group)));
+	pq_sendint64(&stream.message, next_xid);	/* the oldest that is committing */
+	pq_sendint64(&stream.message, next_xid);
+	pq_sendint64(&stream.message, now);
+	put_message();
+}
+
+/* Takes note of a standby status update, answers a request, and ignores hot standby feedback. */
 static void
 receive_feedback(StringInfo message)
 {
 	int			type = pq_getmsgbyte(message);
 
-	if (type == 'h')
+	if (type == 'p')
+		send_primary_status();
+	if (type == 'h' || type == 'p')
 		return;
 	if (type != 'r')
 		ereport(FATAL,

@@ -89,16 +89,14 @@ raft_subscription_has_conninfo(Node *statement)
 
 /*
  * Raises an ERROR for an option that a group cannot provide.  We reject two_phase because only a client's
- * session can prepare a transaction for the group.  We reject retain_dead_tuples because followers would
- * keep a slot that no worker advances.
+ * session can prepare a transaction for the group.
  */
 static void
 check_options(List *options)
 {
 	foreach_node(DefElem, option, options)
 	{
-		if ((strcmp(option->defname, "two_phase") == 0 ||
-			 strcmp(option->defname, "retain_dead_tuples") == 0) && defGetBoolean(option))
+		if (strcmp(option->defname, "two_phase") == 0 && defGetBoolean(option))
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("a subscription of a replicated database cannot have option \"%s\"",
@@ -247,14 +245,12 @@ check_adoption(void)
 	foreach_tuple(tuple, raft_catalog_subscriptions(MyDatabaseId, NULL))
 	{
 		Form_pg_subscription form = RAFT_FORM(pg_subscription, tuple);
-		const char *option = form->subtwophasestate != LOGICALREP_TWOPHASE_STATE_DISABLED ? "two_phase" :
-			raft_retains_dead_tuples(form) ? "retain_dead_tuples" : NULL;
 
-		if (option != NULL)
+		if (form->subtwophasestate != LOGICALREP_TWOPHASE_STATE_DISABLED)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot adopt a database whose subscription \"%s\" has option \"%s\"",
-							NameStr(form->subname), option),
+							NameStr(form->subname), "two_phase"),
 					 PG_VERSION_NUM >= 180000 ?
 					 errhint("Disable the subscription, turn the option off with ALTER SUBSCRIPTION, and enable it again.") :
 					 errhint("Stop the writes on the publisher, and let the subscription catch up.  Then drop it, and create it again without the option and with copy_data = false.")));

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define NUMBERS		104
+#define NUMBERS		112
 
 /* --- introduction --- */
 
@@ -45,6 +45,7 @@ raft_introduction_encode(uint8_t *out, size_t out_size, const RaftIntroduction *
 	put_u64(out + 80, introduction->committed.index);
 	put_u64(out + 88, introduction->committed.term);
 	put_u64(out + 96, introduction->committed.wall_clock);
+	put_u64(out + 104, introduction->architecture);
 	at += put_text(out + at, &introduction->environment);
 	at += put_text(out + at, &introduction->place);
 	at += put_text(out + at, &introduction->former);
@@ -91,6 +92,7 @@ raft_introduction_decode(const uint8_t *bytes, size_t size, RaftIntroduction *in
 	introduction->committed.index = get_u64(numbers + 80);
 	introduction->committed.term = get_u64(numbers + 88);
 	introduction->committed.wall_clock = get_u64(numbers + 96);
+	introduction->architecture = get_u64(numbers + 104);
 	if (!get_text(bytes, size, &at, &introduction->environment) ||
 		!get_text(bytes, size, &at, &introduction->place) ||
 		!get_text(bytes, size, &at, &introduction->former))

@@ -15,7 +15,7 @@
  *		 4	uint32	sender
  *		 8	uint64	log, recipient's log, boot, incarnation, last index, term,
  *					major version, index of the upgrade, 1 if it has a quorum,
- *					index, term and wall clock of a committed entry
+ *					index, term and wall clock of a committed entry, architecture
  *		 ..	texts, each after its size (uint32): environment, place, former starts
  * Hello:
  *		 0	uint16	protocol version
@@ -67,6 +67,7 @@ typedef struct RaftIntroduction
 	RaftIndex	upgraded_at;	/* see raft_upgraded_at() in replication/catalog/upgrade.h */
 	bool		has_quorum;		/* a leader's majority includes it, or did until a moment ago */
 	RaftEntryStamp committed;	/* its last committed entry when it last had no quorum */
+	uint64_t	architecture;	/* of its processor, see util/architecture.h */
 	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
 	RaftBytes	place;			/* connection string of the node; empty = unknown */
 	RaftBytes	former;			/* random IDs of the sender's earlier starts, as an array of uint64 */

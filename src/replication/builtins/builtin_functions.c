@@ -59,6 +59,8 @@ typedef enum Purpose
 	FOR_LEADER = 16,			/* from SQL version 1.1 on; see raft_sql_require_leader() */
 	FOR_WAL_FILES = 32,			/* from SQL version 1.1 on; see raft_sql_server_lsn() */
 	FOR_NEW_SLOTS = 64,			/* from SQL version 1.1 on, at any wal_level */
+	FOR_PUBLICATIONS = PG_VERSION_NUM >= 190000 ? FOR_STANDBY : FOR_DECODING,	/* 19 publishes at any
+																				 * wal_level */
 	FOR_MESSAGES = FOR_STANDBY, /* always, since they can fill the disk at any wal_level */
 	FOR_STATUS = FOR_STANDBY,	/* always, since pg_xact is wrong after any failover */
 	FOR_ORIGINS = FOR_STANDBY,	/* always; see logical/subscriptions/origins.c */
@@ -91,7 +93,7 @@ static const struct
 	{FOR_ROOM, F_LOWRITE, "require_room"},
 	{FOR_WAL_FILES, F_PG_WALFILE_NAME, "server_lsn"},
 	{FOR_WAL_FILES, F_PG_WALFILE_NAME_OFFSET, "server_lsn"},
-	{FOR_DECODING, RAFT_F_PUBLICATION_TABLES,
+	{FOR_PUBLICATIONS, RAFT_F_PUBLICATION_TABLES,
 	PG_VERSION_NUM >= 160000 ? "published_tables" : "published_tables_15"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_CREATE, "origin_create"},
 	{FOR_ORIGINS, F_PG_REPLICATION_ORIGIN_ADVANCE, "origin_advance"},

@@ -32,6 +32,7 @@
 #include "replication/writeset/capture.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/log/log.h"
+#include "server/tables/format_0.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "storage/lmgr.h"
@@ -188,7 +189,10 @@ decide_replication(RaftChanges *changes)
 			raft_upgrade_refuse_ddl();
 	}
 	else if (has_rows)
+	{
+		raft_report_format_0(ERROR);	/* its applier could not read the entry */
 		captured = changes;
+	}
 
 	/* If catalog rows give a table an empty file, its indexes are built last (relations.c). */
 	foreach_ptr(const RaftFileChange, change, captured != NULL ? changes->relations : NIL)

@@ -170,13 +170,6 @@ static const Rule rules[] = {
 		"typreceive typsend typmodin typmodout typanalyze typalign typstorage typnotnull "
 	"typbasetype typtypmod typndims typcollation typdefaultbin typdefault @typacl"},
 	{"pg_user_mapping", 0, "oid @umuser umserver umoptions"},
-	{"pg_propgraph_element", 0,
-		"oid pgepgid pgerelid pgealias pgekind pgesrcvertexid pgedestvertexid pgekey pgesrckey "
-	"pgesrcref pgesrceqop pgedestkey pgedestref pgedesteqop"},
-	{"pg_propgraph_element_label", 0, "oid pgellabelid pgelelid"},
-	{"pg_propgraph_label", 0, "oid pglpgid pgllabel"},
-	{"pg_propgraph_label_property", 0, "oid plppropid plpellabelid plpexpr"},
-	{"pg_propgraph_property", 0, "oid pgppgid pgpname pgptypid pgptypmod pgpcollation"},
 };
 
 /* The system catalogs whose rows are not sent to other nodes as catalog rows. */

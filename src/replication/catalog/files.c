@@ -10,8 +10,8 @@
  *	1. The relation now has the file that another relation had, as after pg_repack.  On other nodes
  *	   it also gets the file of that relation, unless the transaction has written rows to both.
  *	2. Its new file is a copy of its old rows, as after VACUUM FULL or SET TABLESPACE.  On other
- *	   nodes it keeps its file, unless the transaction has also written rows to it, added a column
- *	   or replaced its TOAST table; then case 3 applies.
+ *	   nodes it keeps its file, unless the transaction has also written rows to it, added a column,
+ *	   or added or removed its TOAST table; then case 3 applies.
  *	3. It has any other new file.  On other nodes it gets an empty file, and all its rows are sent.
  *
  * An index or a TOAST table with a new file keeps its old file on other nodes, unless its table
@@ -30,6 +30,7 @@
 #include "catalog/pg_type.h"
 #include "libpq/pqformat.h"
 #include "nodes/nodeFuncs.h"
+#include "postmaster/bgworker.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/build.h"
@@ -117,6 +118,17 @@ forget_copies(void)
 }
 
 /*
+ * Returns true if this is a worker of pg_squeeze, which does what REPACK (CONCURRENTLY) does.  That
+ * does not hold for our own tables, whose changes it cannot decode: check_own_table() refuses those.
+ */
+static bool
+is_squeezed(Oid relation)
+{
+	return MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "pg_squeeze") == 0 &&
+		raft_table_find(relation) == NULL;
+}
+
+/*
  * If the relation has just got a new file that contains its old rows unchanged, records the old
  * and new relfilenode in the list "copies".
  *
@@ -142,7 +154,7 @@ raft_files_note_altered(Oid relation)
 	new = RAFT_FORM(pg_class, new_row);
 	file = (RaftRelFile) {new->reltablespace, 0, new->relfilenode};
 	if (new->relfilenode == RAFT_FORM(pg_class, old_row)->relfilenode ||
-		(!is_maintenance && OidIsValid(raft_rel_file_relation(file))))
+		(!is_maintenance && !is_squeezed(relation) && OidIsValid(raft_rel_file_relation(file))))
 		return;
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	copy = palloc(sizeof(Copy));
@@ -229,6 +241,25 @@ is_copy(const RaftFileChange *change)
 }
 
 /*
+ * If a table has another TOAST table now, as after REPACK (CONCURRENTLY), lets that take over the
+ * file of the old one on other nodes, and returns true.  They then correct the TOAST pointers in the
+ * table (relations.c), which library 1.0 would not do.
+ */
+static bool
+pass_toast_file(Relations *relations, const RaftFileChange *table)
+{
+	RaftFileChange *old = find_relation(relations->by_oid, OLD_FORM(table)->reltoastrelid, 0);
+	RaftFileChange *new = find_relation(relations->by_oid, NEW_FORM(table)->reltoastrelid, 0);
+
+	if (old == NULL || old->new != NULL || old->is_taken || new == NULL || new->old != NULL ||
+		NEW_FORM(table)->relkind != RELKIND_RELATION || !raft_has_version_1_1())
+		return false;
+	new->file_source = old->oid;
+	old->is_taken = true;
+	return true;
+}
+
+/*
  * Decides whether a table or materialized view that has a new file here keeps its old file on
  * other nodes.  If so, sets change->file_source to the table's OID.
  *
@@ -236,8 +267,8 @@ is_copy(const RaftFileChange *change)
  * unchanged copy of the old one, as after VACUUM FULL, with three exceptions in which all rows
  * must be sent again (change->is_resent): the transaction has also written rows to the table,
  * whose captured TIDs may refer to the old file; a column was added, whose fast default the
- * rewrite has removed; or the table has another TOAST table now.  No table keeps a file for which
- * may_keep_file() is false.
+ * rewrite has removed; or pass_toast_file() fails for its new TOAST table.  No table keeps a file
+ * for which may_keep_file() is false.
  */
 static void
 decide_table(Relations *relations, RaftFileChange *change)
@@ -252,7 +283,8 @@ decide_table(Relations *relations, RaftFileChange *change)
 	{
 		change->is_resent = raft_relation_is_written(change->oid) ||
 			OLD_FORM(change)->relnatts != NEW_FORM(change)->relnatts ||
-			OLD_FORM(change)->reltoastrelid != NEW_FORM(change)->reltoastrelid;
+			(OLD_FORM(change)->reltoastrelid != NEW_FORM(change)->reltoastrelid &&
+			 !pass_toast_file(relations, change));
 		change->file_source = change->is_resent ? InvalidOid : change->oid;
 	}
 }

@@ -27,6 +27,7 @@
 #include "libpq/pqformat.h"
 #include "replication/catalog/privileges.h"
 #include "replication/writeset/decode.h"
+#include "server/tables/format_0.h"
 #include "server/tables/role_keys.h"
 #include "utils/acl.h"
 #include "utils/array.h"
@@ -324,7 +325,7 @@ raft_shdepend_apply_deletions(StringInfo in)
 	object.classId = raft_receive_uint32(in);
 	object.objectId = raft_receive_uint32(in);
 	object.objectSubId = (int32) raft_receive_uint32(in);
-	n_wanted = raft_receive_uint32(in);
+	n_wanted = raft_is_format_0() ? 0 : raft_receive_uint32(in);
 	deletions = receive_deletions(in, n_wanted);
 	foreach_tuple(tuple, raft_catalog_shared_dependencies(&object))
 	{

@@ -74,6 +74,7 @@ typedef struct Change
 								 * or a copy in another tablespace */
 	Oid			file_source;	/* OID of the relation whose old file this relation gets, often its
 								 * own; InvalidOid if it starts empty or has no storage */
+	Oid			old_toast;		/* the TOAST table to which the rows in that file point, if any */
 
 	/* The remaining fields are used only for indexes. */
 	bool		is_of_toast;	/* true if the index is in schema pg_toast */
@@ -321,6 +322,7 @@ take_file(RaftRelations *relations, Change *change, HeapTuple row)
 		old->relpersistence != form->relpersistence)
 		raft_report_corrupted("a relation that cannot have the file that it names");
 	file_source->frees_file = false;
+	change->old_toast = old->reltoastrelid;
 	row = copy_local_columns(row, old_row);
 	if (raft_storage_is_discarded(old) && file_source != change)	/* see
 																	 * raft_discard_dropped_tables() */
@@ -678,6 +680,32 @@ forget_dropped(const Change *change)
 }
 
 /*
+ * If a table has kept its rows while the file of its TOAST table has passed to another relation,
+ * gives it a copy of its file in which the TOAST pointers name that relation.  The rows keep their
+ * places, so the indexes stay valid.  We must not change the old file, since we may yet abort.
+ */
+static void
+follow_toast_file(RaftRelations *relations, Change *change, Relation table)
+{
+	Oid			toast = table->rd_rel->reltoastrelid;
+	HeapTuple	row;
+
+	if (change->kind != RELKIND_RELATION || change->file_source != change->oid ||
+		!OidIsValid(change->old_toast) || toast == change->old_toast ||
+		file_source_of(relations, toast) != change->old_toast)
+		return;
+	LockRelationOid(toast, AccessShareLock);
+	if (!raft_storage_has_pages(toast))
+		return;
+	row = raft_catalog_cached(RELOID, change->oid, "relation");
+	move_file(RAFT_FORM(pg_class, row), change->oid);
+	raft_catalog_update(RelationRelationId, row);
+	raft_assume_new_file(table);
+	CommandCounterIncrement();
+	raft_storage_repoint(table);
+}
+
+/*
  * Prepares a relation whose new pg_class row has become visible: tells the relcache if the file is
  * new, initializes a sequence that has a new, empty file, and, if a table has not kept its
  * contents, adds its indexes to relations->changes, so that prepare_index() checks them.  For a
@@ -700,6 +728,7 @@ prepare_file(RaftRelations *relations, Change *change)
 	/* With wal_level = minimal, the commit syncs a file only if the relcache knows it as new. */
 	if (change->has_new_file)
 		raft_assume_new_file(relation);
+	follow_toast_file(relations, change, relation);
 	if (change->kind == RELKIND_SEQUENCE && !OidIsValid(change->file_source))
 		raft_sequence_initialize(relation);
 	if (RELKIND_HAS_TABLE_AM(change->kind) && change->file_source != change->oid)

@@ -11,6 +11,7 @@
 #include "replication/apply/alignment.h"
 #include "replication/builtins/xids.h"
 #include "replication/catalog/entry.h"
+#include "replication/catalog/portability.h"
 #include "replication/catalog/subscription_hooks.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/commit/chunks.h"
@@ -42,6 +43,7 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	{
 		raft_libraries_require(raft_catalog_changes());
 		raft_tablespaces_require(raft_catalog_changes());
+		raft_portability_check_changes(raft_catalog_changes());
 	}
 	if (raft_alignment_is_running())
 		raft_alignment_encode(stream);

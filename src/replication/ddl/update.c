@@ -30,6 +30,7 @@
 #include "server/group/group.h"
 #include "server/group/status.h"
 #include "server/net/ask.h"
+#include "server/tables/format_0.h"
 #include "server/tables/grants.h"
 #include "server/tables/node.h"
 #include "server/tables/protection.h"
@@ -205,6 +206,9 @@ raft_update_utility(const RaftUtility *call)
 	 */
 	if (creating_extension && CurrentExtensionObject == get_extension_oid(RAFT_EXTENSION, true))
 		(void) raft_sql_version();
+
+	if (is_update)
+		raft_report_format_0(ERROR);
 
 	/* PostgreSQL refuses the statement if it is not a superuser's, or is read-only. */
 	if (is_update && superuser() && !XactReadOnly && raft_replicates_database() &&

@@ -49,7 +49,7 @@ check_workers(int *value, void **extra, GucSource source)
 	configured = raft_setting_in_files(SETTING_NAME);
 	*value = built_in;
 	return configured == NULL ||
-		(parse_int(configured, value, 0, NULL) && *value >= 0 && *value <= MAX_BACKENDS);
+		(parse_int(configured, value, 0, NULL) && *value >= 0 && *value <= (int) MAX_BACKENDS);
 }
 
 void

@@ -25,6 +25,7 @@
 #include "pgstat.h"
 #include "postmaster/bgwriter.h"
 #include "replication/builtins/xids.h"
+#include "replication/catalog/portability.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/unbuilt_indexes.h"
 #include "replication/order/applied_index.h"
@@ -48,6 +49,7 @@
 #include "server/tables/write_permission.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/architecture.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/disk_reserve.h"
@@ -477,6 +479,8 @@ replace_contents(const RaftSourceState *state, bool is_first, int requester)
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 	if (state->has_catalogs)
 		raft_definitions_copy(definitions);
+	if (is_first && raft_source_architecture() != raft_architecture_id(NULL))
+		raft_portability_check_copy(state->applied.function);
 	copy_items(state);
 	if (state->has_catalogs)
 		raft_definitions_build_indexes(definitions);

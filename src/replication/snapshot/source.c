@@ -19,6 +19,7 @@
 #include "replication/snapshot/source_connection.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/tables/skips.h"
+#include "util/architecture.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
@@ -149,6 +150,16 @@ check_same_definitions(const RaftGroupMember *source)
 				 errdetail("This node has not applied the same DDL."),
 				 errhint("Take the snapshot from a member with this major version.  A member gets a newer one by pg_upgrade.")));
 	PQclear(row);
+}
+
+uint32
+raft_source_architecture(void)
+{
+	PGresult   *row = raft_remote_query(RAFT_ARCHITECTURE_QUERY);
+	uint32		architecture = raft_architecture_id(raft_remote_value(row, 0, 0));
+
+	PQclear(row);
+	return architecture;
 }
 
 uint64

@@ -33,6 +33,9 @@ typedef struct RaftSourceState
 /* Returns the source's raft.applied.next_xid, and sets *horizon to its xid_horizon or 0. */
 extern uint64 raft_source_next_xid(uint64 *horizon);
 
+/* Returns raft_architecture_id() of the source. */
+extern uint32 raft_source_architecture(void);
+
 /*
  * Waits until the source has applied the log up to "least", starts a transaction there that keeps
  * seeing the state of that moment, and returns a description of that state.  Raises an error if

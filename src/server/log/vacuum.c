@@ -17,6 +17,7 @@
 #include "commands/vacuum.h"
 #include "nodes/makefuncs.h"
 #include "server/log/log.h"
+#include "server/tables/protection.h"
 #include "util/catalog_rows.h"
 #include "util/utility_handler.h"
 #include "utils/lsyscache.h"
@@ -146,6 +147,27 @@ skip_the_log(PlannedStmt *planned, VacuumStmt *rewrite, Oid log, bool is_top_lev
 	return rewrite->rels == NIL ? NULL : planned;
 }
 
+/*
+ * Warns and returns true if the statement is a REPACK (CONCURRENTLY) of one of our tables.  It would
+ * lose the rows that are written meanwhile, because raft.hide_own_tables() keeps them from logical
+ * decoding.
+ */
+static bool
+skips_repack(Node *statement)
+{
+	List	   *options = NIL;
+	RangeVar   *name = raft_repacked_table(statement, &options);
+
+	if (name == NULL || !raft_option_is_on(options, "concurrently") ||
+		!raft_is_extension_member(RelationRelationId, RangeVarGetRelid(name, NoLock, true)))
+		return false;
+	ereport(WARNING,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("skipping \"%s\" --- cannot repack a table of raft_pg concurrently", name->relname),
+			 errhint("Leave out CONCURRENTLY.")));
+	return true;
+}
+
 void
 raft_log_vacuum_utility(const RaftUtility *call)
 {
@@ -161,6 +183,6 @@ raft_log_vacuum_utility(const RaftUtility *call)
 			changed.planned = skip_the_log(call->planned, rewrite, log,
 										   call->context == PROCESS_UTILITY_TOPLEVEL);
 	}
-	if (changed.planned != NULL)
+	if (changed.planned != NULL && !skips_repack(call->planned->utilityStmt))
 		raft_utility_next(&changed);
 }

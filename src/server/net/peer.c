@@ -16,6 +16,7 @@
 #include "miscadmin.h"
 #include "raft/wire/bytes.h"
 #include "storage/ipc.h"
+#include "util/architecture.h"
 #include "util/injection_point.h"
 
 /*
@@ -103,6 +104,7 @@ raft_peers_create(const RaftPeersInit *init)
 	introduction->log_id = init->log_id;
 	introduction->boot = init->boot;
 	introduction->incarnation = init->incarnation;
+	introduction->architecture = raft_architecture_id(NULL);
 	introduction->major_version = PG_MAJORVERSION_NUM + (raft_injected("next_major") ? 1 : 0);
 	introduction->upgraded_at = init->upgraded_at;
 	introduction->environment = text_bytes(pstrdup(init->environment));

@@ -251,6 +251,7 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 	peer.start_seen = now;
 	peer.major_version = (int) caller->intro.major_version;
 	peer.upgraded_at = caller->intro.upgraded_at;
+	peer.architecture = caller->intro.architecture;
 
 	/* The backend of the node's previous stream may just have noted its progress: check that, too. */
 	if (!raft_peer_row_store(&peer, false))

@@ -14,6 +14,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "mb/pg_wchar.h"
+#include "server/tables/format_0.h"
 #include "server/tables/leaders.h"
 #include "server/tables/table.h"
 #include "util/catch_errors.h"
@@ -105,7 +106,7 @@ store_row(void *arg)
 void
 raft_leaders_add(RaftLeaderRow *row)
 {
-	ErrorData  *error = raft_call_in_subtransaction(store_row, row);
+	ErrorData  *error = raft_is_format_0() ? NULL : raft_call_in_subtransaction(store_row, row);
 
 	if (error == NULL)
 		return;

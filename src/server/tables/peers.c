@@ -39,6 +39,7 @@ enum
 	PEER_TERM,
 	PEER_MAJOR_VERSION,
 	PEER_UPGRADED_AT,
+	PEER_ARCHITECTURE,
 	PEER_COLUMNS
 };
 
@@ -152,6 +153,7 @@ raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
 		row->term = (RaftTerm) DatumGetInt64(values[PEER_TERM]);
 		row->major_version = DatumGetInt32(values[PEER_MAJOR_VERSION]);
 		row->upgraded_at = (RaftIndex) DatumGetInt64(values[PEER_UPGRADED_AT]);
+		row->architecture = nulls[PEER_ARCHITECTURE] ? 0 : DatumGetUInt64(values[PEER_ARCHITECTURE]);
 		heap_freetuple(tuple);
 	}
 	table_close(relation, AccessShareLock);
@@ -174,6 +176,7 @@ write_row(Relation relation, const RaftPeerRow *row)
 	values[PEER_TERM] = Int64GetDatum((int64) row->term);
 	values[PEER_MAJOR_VERSION] = Int32GetDatum(row->major_version);
 	values[PEER_UPGRADED_AT] = Int64GetDatum((int64) row->upgraded_at);
+	values[PEER_ARCHITECTURE] = UInt64GetDatum(row->architecture);
 	if (ItemPointerIsValid(&row->tid))
 		(void) raft_table_update(relation, row->tid, values, nulls);
 	else

@@ -36,6 +36,7 @@ typedef struct RaftPeerRow
 								 * not reported */
 	RaftIndex	upgraded_at;	/* the peer's last applied entry before pg_upgrade changed its
 								 * OIDs; 0 = it has the group's OIDs */
+	uint64		architecture;	/* see util/architecture.h; 0 = not reported, or not stored */
 } RaftPeerRow;
 
 /*

@@ -24,6 +24,7 @@
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "server/tables/format_0.h"
 #include "server/tables/write_permission.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
@@ -185,7 +186,8 @@ const RaftTable raft_peers_table = {"peers", RAFT_DELETE_SUPERUSER, COLUMNS(
 	{"acknowledged", INT8OID, RAFT_NOT_NULL},
 	{"term", INT8OID, RAFT_NOT_NULL},
 	{"major_version", INT4OID, RAFT_NOT_NULL},
-	{"upgraded_at", INT8OID, RAFT_NOT_NULL}
+	{"upgraded_at", INT8OID, RAFT_NOT_NULL},
+	{"architecture", INT8OID, RAFT_ADDED}
 )};
 
 const RaftTable raft_requests_table = {"requests", RAFT_DELETE_NOBODY, COLUMNS(
@@ -305,6 +307,8 @@ table_oid(const RaftTable *table)
 		cached++;
 	if (!OidIsValid(*cached))
 		*cached = get_relname_relid(table->name, own_schema());
+	if (!OidIsValid(*cached) && table == &raft_failover_slots_table)
+		*cached = get_relname_relid(RAFT_FORMAT_0_SLOTS, own_schema());
 	return *cached;
 }
 
@@ -334,7 +338,7 @@ raft_table_find(Oid relation)
 		if (strcmp(all_tables[i]->name, name) == 0)
 			return all_tables[i];
 	}
-	return NULL;
+	return relation == table_oid(&raft_failover_slots_table) ? &raft_failover_slots_table : NULL;
 }
 
 bool
@@ -507,7 +511,9 @@ raft_table_lock(const RaftTable *table, LOCKMODE mode)
 		else
 			ereport(ERROR,
 					(errcode(ERRCODE_UNDEFINED_TABLE),
-					 errmsg("table \"%s.%s\" does not exist", RAFT_SCHEMA, table->name)));
+					 errmsg("table \"%s.%s\" does not exist", RAFT_SCHEMA, table->name),
+					 errhint("The extension's objects are damaged, or of a version that library %s does not know.",
+							 raft_library_version)));
 	}
 }
 
@@ -550,7 +556,8 @@ raft_tables_check(void)
 
 	for (int i = 0; i < (int) lengthof(all_tables); i++)
 	{
-		if (all_tables[i]->since <= version)
+		if (all_tables[i]->since <= version &&
+			!(all_tables[i] == &raft_leaders_table && raft_is_format_0()))
 			table_close(open_table(all_tables[i], AccessShareLock, true), AccessShareLock);
 	}
 }
@@ -685,9 +692,16 @@ raft_only_row(Relation relation, Snapshot snapshot)
 HeapTuple
 raft_table_last_row(Relation relation, ScanKey keys, int n_keys, Snapshot snapshot)
 {
-	Relation	index = index_open(raft_primary_key(relation), AccessShareLock);
-	SysScanDesc scan = systable_beginscan_ordered(relation, index, snapshot, n_keys, keys);
-	HeapTuple	tuple = heap_copytuple(systable_getnext_ordered(scan, BackwardScanDirection));
+	Oid			key = raft_primary_key(relation);
+	Relation	index;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	if (!OidIsValid(key) && raft_is_format_0())
+		return raft_format_0_last_slot(relation, keys, n_keys, snapshot);
+	index = index_open(key, AccessShareLock);
+	scan = systable_beginscan_ordered(relation, index, snapshot, n_keys, keys);
+	tuple = heap_copytuple(systable_getnext_ordered(scan, BackwardScanDirection));
 
 	/*
 	 * With SnapshotSelf, we could miss both versions of a row whose update commits during the

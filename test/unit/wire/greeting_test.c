@@ -30,6 +30,7 @@ random_introduction(Rng *rng)
 		.recipient_log = rng_next(rng) | 1, .boot = rng_next(rng) | 1,
 		.incarnation = rng_next(rng) | 1, .last = rng_next(rng) | 1, .term = rng_next(rng) | 1,
 		.has_quorum = true, .committed = {rng_next(rng) | 1, rng_next(rng) | 1, rng_next(rng) | 1},
+		.architecture = rng_next(rng) | 1,
 		.environment = random_text(rng, (uint32_t) rng_below(rng, 40)),
 		.place = random_text(rng, (uint32_t) rng_below(rng, 3) * 20),
 		.former = random_text(rng, (uint32_t) rng_below(rng, 4) * 8)
@@ -57,7 +58,7 @@ same(const RaftIntroduction *a, const RaftIntroduction *b)
 {
 	return a->id == b->id && a->log_id == b->log_id && a->recipient_log == b->recipient_log &&
 		a->boot == b->boot && a->incarnation == b->incarnation && a->last == b->last &&
-		a->term == b->term && a->has_quorum == b->has_quorum &&
+		a->term == b->term && a->has_quorum == b->has_quorum && a->architecture == b->architecture &&
 		memcmp(&a->committed, &b->committed, sizeof(a->committed)) == 0 &&
 		same_text(&a->environment, &b->environment) && same_text(&a->place, &b->place) &&
 		same_text(&a->former, &b->former);

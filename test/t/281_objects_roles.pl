@@ -228,6 +228,17 @@ replicates(
 	  GRANT CREATE ON DATABASE postgres TO "r early" WITH GRANT OPTION;
 	  REVOKE TEMPORARY ON DATABASE postgres FROM PUBLIC},
 	'the database has the same owner, limit, settings, comment and privileges');
+
+my $is_labeled = q{SELECT count(*) FROM pg_shseclabel WHERE objoid = 'keyed'::regrole};
+
+sql($leader, 'CREATE ROLE keyed; CREATE TABLE rights AS SELECT 1 AS id');
+is(sql($leader, $is_labeled), 0, 'a new role has no label while no column can name it');
+sql($leader, $_)
+  foreach q{ALTER TABLE rights ADD item aclitem DEFAULT 'keyed=r/keyed'},
+  'ALTER TABLE rights ALTER item DROP DEFAULT', 'DROP ROLE keyed', 'CREATE ROLE keyed';
+is(sql($leader, $is_labeled), 1, "a new role gets its own key beside a column's fast default");
+sql($leader, 'DROP TABLE rights; DROP ROLE keyed');
+
 replicates(
 	q{BEGIN; GRANT CREATE ON SCHEMA public TO "r owners"; CREATE ROLE "r one" IN ROLE "r owners";
 	  SET ROLE "r one"; CREATE TABLE t (r regrole); INSERT INTO t VALUES ('"r one"'); RESET ROLE;

@@ -32,6 +32,7 @@
 #include "catalog/pg_type.h"
 #include "nodes/makefuncs.h"
 #include "replication/writeset/decode.h"
+#include "replication/writeset/role_columns.h"
 #include "util/pg_private.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -211,6 +212,7 @@ raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 	{
 		Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
 
+		raft_role_columns_note(column->attrelid, codec);
 		raft_value_send(codec, fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen),
 						out);
 	}
@@ -279,10 +281,12 @@ static HeapTuple
 receive_fast_default(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
 {
 	Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
-	Datum		value = receive_value(in, raft_codec_make(column->atttypid));
+	const RaftCodec *codec = raft_codec_make(column->atttypid);
+	Datum		value = receive_value(in, codec);
 	ArrayType  *array = construct_array(&value, 1, column->atttypid, column->attlen,
 										column->attbyval, column->attalign);
 
+	raft_role_columns_note(column->attrelid, codec);
 	if (fast_default_of(catalog, row) == NULL)
 		return row;
 	return raft_row_replace(catalog, row, Anum_pg_attribute_attmissingval, PointerGetDatum(array));

@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "replication/ddl/role_statements.h"
 #include "replication/roles/fallback_settings.h"
+#include "replication/roles/fallback_workers.h"
 #include "replication/writeset/large_objects.h"
 #include "server/instance/node_label.h"
 #include "server/tables/protection.h"
@@ -100,6 +101,8 @@ raft_not_preloaded_before_statement(Node *statement)
 	bool		needs_leader = tag == CMDTAG_PREPARE_TRANSACTION || tag == CMDTAG_COMMIT_PREPARED ||
 		tag == CMDTAG_ROLLBACK_PREPARED || tag == CMDTAG_LISTEN || tag == CMDTAG_NOTIFY;
 
+	if (IsA(statement, AlterSystemStmt))
+		raft_fallback_workers_changed();
 	if (raft_is_drop_of_extension(statement) || (IsA(statement, TransactionStmt) && !needs_leader))
 		return;
 	if (force_read_only())

@@ -163,6 +163,9 @@ $cluster->becomes($odd, $launchers, 1, 'a member starts the launcher of subscrip
 $node->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
 $node->restart;
 is($cluster->value($odd, $workers), '0f', 'without the library, it can run no subscription');
+$cluster->execute($odd, 'ALTER SYSTEM SET max_logical_replication_workers = 3');
+$node->restart;
+is($cluster->value($odd, $workers), '0f', 'ALTER SYSTEM does not change that');
 
 my $superuser = getpwuid($<);
 

@@ -41,7 +41,7 @@ my %update = (
 			EXECUTE FUNCTION raft.planted();
 		CREATE RULE planted AS ON INSERT TO raft.failures DO ALSO SELECT 1 / 0});
 my %reason = (
-	applied  => qr/"raft\.applied" does not match this version .*53 columns instead of 13/,
+	applied  => qr/"raft\.applied" does not match this version .*54 columns instead of 14/,
 	failures => qr/"raft\.failures" does not match this version .*7 columns instead of 6/,
 	node     => qr/"raft\.node" does not match this version .*14 columns instead of 13/,
 	unlogged => qr/"raft\.applied" does not match this version .*survive/);

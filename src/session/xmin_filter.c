@@ -8,6 +8,9 @@
  * (replication/builtins/README.md).  We cannot tell how old the loader's id is, since xmin has only
  * 32 bits.  So on any other node, the loader must say that in raft_pg.xmin_from.
  *
+ * A comparison can take many forms, so we list what is harmless instead.  A query may cast xmin, return
+ * it, and test it for equality or null, as optimistic locking does.
+ *
  *-------------------------------------------------------------------------
  */
 #include "session/xmin_filter.h"
@@ -25,15 +28,15 @@
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
-static bool uses_xmin(Node *expression, void *node);
+static bool is_xmin(Node *expression, PlanState *node);
 
-/* Returns true if this output column of a plan node is computed from xmin. */
+/* Returns true if this output column of a plan node is_xmin(). */
 static bool
 returns_xmin(PlanState *node, AttrNumber column)
 {
 	TargetEntry *entry = node == NULL ? NULL : get_tle_by_resno(node->plan->targetlist, column);
 
-	return entry != NULL && uses_xmin((Node *) entry->expr, node);
+	return entry != NULL && is_xmin((Node *) entry->expr, node);
 }
 
 /* Returns true if one of these plan nodes returns_xmin(). */
@@ -48,12 +51,34 @@ any_returns_xmin(PlanState **nodes, int n, AttrNumber column)
 	return false;
 }
 
-/* Returns true if a Var of a plan node is, or is computed from, the xmin of a user's table. */
-static bool
-is_xmin(const Var *var, PlanState *node)
+/* Returns an expression without the casts around it. */
+static Node *
+strip_casts(Node *expression)
 {
+	for (;;)
+	{
+		if (IsA(expression, CoerceViaIO))
+			expression = (Node *) ((CoerceViaIO *) expression)->arg;
+		else if (IsA(expression, RelabelType))
+			expression = (Node *) ((RelabelType *) expression)->arg;
+		else if (IsA(expression, FuncExpr) &&
+				 (((FuncExpr *) expression)->funcformat == COERCE_EXPLICIT_CAST ||
+				  ((FuncExpr *) expression)->funcformat == COERCE_IMPLICIT_CAST))
+			expression = linitial(((FuncExpr *) expression)->args);
+		else
+			return expression;
+	}
+}
+
+/* Returns true if an expression of a plan node is the xmin of a user's table, perhaps after casts. */
+static bool
+is_xmin(Node *expression, PlanState *node)
+{
+	const Var  *var = (Var *) strip_casts(expression);
 	Relation	table;
 
+	if (!IsA(var, Var))
+		return false;
 	if (IsA(node, AppendState))
 		return any_returns_xmin(((AppendState *) node)->appendplans,
 								((AppendState *) node)->as_nplans, var->varattno);
@@ -73,39 +98,86 @@ is_xmin(const Var *var, PlanState *node)
 	return table != NULL && RelationIsPermanent(table) && !IsCatalogRelation(table);
 }
 
-/*
- * Returns true if an expression of a plan node uses xmin, except in a test for equality, by which
- * optimistic locking finds out whether a row has changed.  This is a walker of expressions.
- */
+/* Returns the operands of an expression if it tests for equality or for null, and otherwise NIL. */
+static List *
+harmless_operands(Node *expression)
+{
+	Oid			estimator = InvalidOid;
+	List	   *operands = NIL;
+
+	if (IsA(expression, NullTest))
+		return list_make1(((NullTest *) expression)->arg);
+	if (IsA(expression, OpExpr) || IsA(expression, DistinctExpr))
+	{
+		estimator = get_oprrest(((OpExpr *) expression)->opno);
+		operands = ((OpExpr *) expression)->args;
+	}
+	else if (IsA(expression, ScalarArrayOpExpr))
+	{
+		estimator = get_oprrest(((ScalarArrayOpExpr *) expression)->opno);
+		operands = ((ScalarArrayOpExpr *) expression)->args;
+	}
+	return estimator == F_EQSEL || estimator == F_NEQSEL ? operands : NIL;
+}
+
+/* Returns true if an expression of a plan node has xmin anywhere.  A walker of expressions. */
+static bool
+has_xmin(Node *expression, void *node)
+{
+	return expression != NULL && (IsA(expression, Var) ? is_xmin(expression, node) :
+								  expression_tree_walker(expression, has_xmin, node));
+}
+
+/* Is like has_xmin(), but passes over the harmless uses. */
 static bool
 uses_xmin(Node *expression, void *node)
 {
-	Oid			operator = InvalidOid;
-	Oid			estimator;
+	List	   *operands;
 
-	if (expression == NULL)
+	if (!has_xmin(expression, node))
 		return false;
-	if (IsA(expression, Var))
-		return is_xmin((Var *) expression, node);
-	if (!expression_tree_walker(expression, uses_xmin, node))
-		return false;
-	if (IsA(expression, OpExpr) || IsA(expression, DistinctExpr))
-		operator = ((OpExpr *) expression)->opno;
-	else if (IsA(expression, ScalarArrayOpExpr))
-		operator = ((ScalarArrayOpExpr *) expression)->opno;
-	estimator = OidIsValid(operator) ? get_oprrest(operator) : InvalidOid;
-	return estimator != F_EQSEL && estimator != F_NEQSEL;
+	operands = IsA(expression, TargetEntry) ? list_make1(((TargetEntry *) expression)->expr) :
+		harmless_operands(expression);
+	if (operands == NIL)
+		return IsA(expression, Var) || expression_tree_walker(expression, uses_xmin, node);
+	foreach_ptr(Node, operand, operands)
+	{
+		if (!is_xmin(operand, node) && uses_xmin(operand, node))
+			return true;
+	}
+	return false;
 }
 
-/* Returns true if a plan filters rows by xmin.  This is a walker of PlanStates. */
+/* Returns true if one of these SubPlanStates returns xmin to an expression, unless it is a CTE. */
+static bool
+passes_xmin(List *subplans)
+{
+	foreach_node(SubPlanState, state, subplans)
+	{
+		if (state->subplan->subLinkType != CTE_SUBLINK &&
+			has_xmin((Node *) state->planstate->plan->targetlist, state->planstate))
+			return true;
+	}
+	return false;
+}
+
+/* Returns true if a plan may filter rows by xmin.  A walker of PlanStates. */
 static bool
 filters_by_xmin(PlanState *node, void *context)
 {
 	bool		is_join = IsA(node, NestLoopState) || IsA(node, HashJoinState) ||
 		IsA(node, MergeJoinState);
 
+	foreach_node(NestLoopParam, parameter,
+				 IsA(node, NestLoopState) ? ((NestLoop *) node->plan)->nestParams : NIL)
+	{
+		if (has_xmin((Node *) parameter->paramval, node))
+			return true;
+	}
 	return uses_xmin((Node *) node->plan->qual, node) ||
+		uses_xmin((Node *) node->plan->targetlist, node) ||
 		(is_join && uses_xmin((Node *) ((Join *) node->plan)->joinqual, node)) ||
+		passes_xmin(node->initPlan) || passes_xmin(node->subPlan) ||
 		planstate_tree_walker(node, filters_by_xmin, context);
 }
 
@@ -124,7 +196,7 @@ raft_check_xmin_filter(PlanState *plan)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot filter rows by xmin on this node"),
 				 errdetail("Its transaction ids are too far behind the leader's, so new rows would look old."),
-				 errhint("Connect to the leader, or call raft_repair() on this node.")));
+				 errhint("Connect to the leader.  If this node is less than a billion ids behind, raft_repair() lets it catch up.")));
 	if (strtou64(raft_xmin_from, NULL, 10) < applied.xmin_valid_from)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

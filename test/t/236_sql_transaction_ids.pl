@@ -188,7 +188,12 @@ is_beyond(
 like(as_clerk('d', "SELECT count(*) FROM $_"), qr/^55000 /, "as the leader, it refuses $_")
   foreach "outbox WHERE xmin::text::bigint >= $mark", "outbox WHERE age(xmin) <= age('$mark'::xid)",
   "outbox, generate_series($mark, $mark) m WHERE xmin::text::bigint >= m",
-  "(SELECT xmin::text::bigint x FROM outbox OFFSET 0) o WHERE x >= $mark";
+  "(SELECT xmin::text::bigint x FROM outbox OFFSET 0) o WHERE x >= $mark",
+  "outbox, LATERAL (SELECT WHERE $mark <= xmin::text::bigint OFFSET 0) s",
+  "outbox HAVING count(*) FILTER (WHERE xmin::text::bigint >= $mark) > 0",
+  "outbox WHERE sign(xmin::text::bigint - $mark) <> -1",
+  "outbox o WHERE (SELECT xmin::text::bigint FROM outbox WHERE xact = o.xact LIMIT 1) >= $mark";
+is(as_clerk('d', 'SELECT count(*) FROM outbox WHERE xmin IS NULL'), 0, 'a test for null works there');
 my $version = as_clerk('d', 'SELECT xmin FROM outbox ORDER BY xact LIMIT 1');
 is(as_clerk('d', "SELECT count(*) > 0 FROM outbox WHERE $_ = '$version'"),
 	't', "optimistic locking by $_ works there")

@@ -15,7 +15,7 @@ my $stop       = RaftInjection->new($cluster, $follower);
 
 $cluster->define('CREATE TABLE item (id int)');
 my $applier = $cluster->value($follower,
-	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = 'app'});
+	q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg applier: app'});
 my ($reader, $repair) = map { $cluster->client($follower) } 1, 2;
 
 $reader->run('BEGIN', 'TABLE item');

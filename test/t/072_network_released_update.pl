@@ -126,6 +126,7 @@ is($cluster->differences('a'), '', 'both libraries compute the same checksums');
 # --- the update ---
 
 start_with('c', 'new');
+$cluster->lead('a');    # raft_repair() has handed its leadership to either of the others
 $snapshots = everywhere($snapshot, 'app');
 
 my $is_guarded = q{SELECT prosupport::oid <> 0 FROM pg_proc WHERE proname = 'lo_put'};

@@ -23,7 +23,6 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/pg_lsn.h"
-#include "utils/snapmgr.h"
 
 static const char *const standby_modes[] = {"standby_replay", "standby_write", "standby_flush"};
 
@@ -39,6 +38,7 @@ option_value(const WaitStmt * statement, const char *name, const char *otherwise
 	return otherwise;
 }
 
+/* Returns true if this mode waits for a standby's position, and not for a primary's. */
 static bool
 is_standby_mode(const char *mode)
 {
@@ -70,7 +70,7 @@ check_statement(const RaftUtility *call)
 	if (!has_mode)
 		trial->options = lappend(trial->options,
 								 makeDefElem("mode", (Node *) makeString("primary_flush"), -1));
-	trial->lsn_literal = "0/100";
+	trial->lsn_literal = "0/100";	/* before any server's first WAL record */
 	state->p_sourcetext = call->text;
 	ExecWaitStmt(state, trial, call->context == PROCESS_UTILITY_TOPLEVEL, None_Receiver);
 }
@@ -92,11 +92,10 @@ raft_wait_for_utility(const RaftUtility *call)
 	bool		is_standby;
 	bool		wants_standby;
 	int			timeout = 0;
-	bool		no_throw = false;
 	bool		is_reached;
 	TupOutputState *output;
 
-	if (!IsA(statement, WaitStmt) || !raft_preloaded || RecoveryInProgress() ||
+	if (!IsA(statement, WaitStmt) || RecoveryInProgress() ||
 		!raft_replicates_database())
 	{
 		raft_utility_next(call);
@@ -119,10 +118,8 @@ raft_wait_for_utility(const RaftUtility *call)
 				 errhint("Use the mode standby_flush, or connect to the leader.")));
 
 	(void) parse_int(option_value(statement, "timeout", "0"), &timeout, GUC_UNIT_MS, NULL);
-	foreach_node(DefElem, option, statement->options)
-		no_throw |= strcmp(option->defname, "no_throw") == 0 && defGetBoolean(option);
 	is_reached = await_lsn(raft_group_require(), lsn, timeout > 0 ? raft_deadline_in(timeout) : 0);
-	if (!is_reached && !no_throw)
+	if (!is_reached && !raft_option_is_on(statement->options, "no_throw"))
 		ereport(ERROR,
 				(errcode(ERRCODE_QUERY_CANCELED),
 				 errmsg("timed out while waiting for target LSN %X/%08X", LSN_FORMAT_ARGS(lsn)),

@@ -197,21 +197,15 @@ raft_storage_repoint(Relation table)
 		LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
 		for (OffsetNumber at = FirstOffsetNumber; at <= PageGetMaxOffsetNumber(page); at++)
 		{
-			ItemId		item = PageGetItemId(page, at);
-			HeapTupleData row = {.t_len = ItemIdGetLength(item),.t_tableOid = RelationGetRelid(table)};
-
-			if (!ItemIdIsNormal(item))
-				continue;
-			row.t_data = (HeapTupleHeader) PageGetItem(page, item);
-			ItemPointerSet(&row.t_self, block, at);
+			HeapTupleData row;
 
 			/* The row of an aborted transaction may have columns that the table never got. */
-			if (!HeapTupleHasExternal(&row) ||
+			if (!raft_page_row(table, buffer, at, &row) || !HeapTupleHasExternal(&row) ||
 				HeapTupleSatisfiesVacuum(&row, horizon, buffer) == HEAPTUPLE_DEAD)
 				continue;
 			if (record == NULL)
 				copy = GenericXLogRegisterBuffer(record = GenericXLogStart(table), buffer, 0);
-			row.t_data = (HeapTupleHeader) PageGetItem(copy, item);
+			row.t_data = (HeapTupleHeader) PageGetItem(copy, PageGetItemId(copy, at));
 			repoint_row(&row, descriptor, table->rd_rel->reltoastrelid, values, nulls);
 		}
 		if (record != NULL)

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup_details.h"
 #include "commands/sequence.h"
 #include "executor/tuptable.h"
 #include "storage/bufmgr.h"
@@ -27,6 +28,22 @@ raft_read_buffer(Relation relation, BlockNumber block, Buffer *recent)
 		!ReadRecentBuffer(raft_rel_file(relation), MAIN_FORKNUM, block, *recent))
 		*recent = ReadBuffer(relation, block);
 	return *recent;
+}
+
+/* Points *row to the tuple at an offset of a locked heap page.  Returns false if there is none. */
+static inline bool
+raft_page_row(Relation table, Buffer buffer, OffsetNumber at, HeapTuple row)
+{
+	Page		page = BufferGetPage(buffer);
+	ItemId		item = PageGetItemId(page, at);
+
+	if (!ItemIdIsNormal(item))
+		return false;
+	row->t_len = ItemIdGetLength(item);
+	row->t_tableOid = RelationGetRelid(table);
+	row->t_data = (HeapTupleHeader) PageGetItem(page, item);
+	ItemPointerSet(&row->t_self, BufferGetBlockNumber(buffer), at);
+	return true;
 }
 
 /*

@@ -83,7 +83,7 @@ hashes_char(HeapTuple row)
 
 /* Returns the qualified name in an apply function's signature. */
 static char *
-name_in(const char *signature)
+function_name_of(const char *signature)
 {
 	return pnstrdup(signature, strrchr(signature, '(') - signature);
 }
@@ -102,7 +102,7 @@ is_unportable(HeapTuple row, const char *signature)
 	if (form->pronargs != 2 || form->proargtypes.values[0] != INT8OID ||
 		form->proargtypes.values[1] != BYTEAOID ||
 		strcmp(quote_qualified_identifier(get_namespace_name(form->pronamespace),
-										  NameStr(form->proname)), name_in(signature)) != 0)
+										  NameStr(form->proname)), function_name_of(signature)) != 0)
 		return false;
 	if (settings != (Datum) 0)
 		deconstruct_array(DatumGetArrayTypeP(settings), TEXTOID, -1, false, TYPALIGN_INT, &items,
@@ -119,9 +119,9 @@ is_unportable(HeapTuple row, const char *signature)
 
 /* Returns true if an apply function with this signature exists, and is_unportable(). */
 static bool
-names_unportable(const char *name)
+has_unportable_function(const char *name)
 {
-	List	   *parts = textToQualifiedNameList(cstring_to_text(name_in(name)));
+	List	   *parts = textToQualifiedNameList(cstring_to_text(function_name_of(name)));
 	CatCList   *rows = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(strVal(llast(parts))));
 	bool		is_found = false;
 
@@ -217,7 +217,7 @@ raft_portability_check_changes(const RaftChanges *changes)
 void
 raft_portability_check_function(const char *name)
 {
-	if (name[0] != '\0' && names_unportable(name) && is_mixed())
+	if (name[0] != '\0' && has_unportable_function(name) && is_mixed())
 		refuse_function(name);
 }
 
@@ -229,6 +229,6 @@ raft_portability_check_copy(const char *function)
 		if (hashes_char(row))
 			refuse_table(row);
 	}
-	if (function != NULL && names_unportable(function))
+	if (function != NULL && has_unportable_function(function))
 		refuse_function(function);
 }

@@ -163,7 +163,7 @@ raft_snapshot_cancel(RaftGroup *group, uint64 request)
 	if (raft_snapshot_is_finished(group, request))
 		return;
 
-	/* The next request may come at any moment, and must keep both its flag and its worker. */
+	/* The next request may come at any moment.  It must remain wanted, and keep its worker. */
 	raft_snapshot_finish(group, request);
 	worker = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
 	if (worker != 0 && raft_snapshot_last_request(group) == request)

@@ -30,6 +30,7 @@
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/pg_private.h"
+#include "util/table_storage.h"
 #include "util/threshold.h"
 #include "utils/rel.h"
 
@@ -249,15 +250,11 @@ read_page(Relation table, BlockNumber block)
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	for (OffsetNumber at = FirstOffsetNumber; at <= PageGetMaxOffsetNumber(page); at++)
 	{
-		ItemId		item = PageGetItemId(page, at);
-		HeapTupleData row = {.t_len = ItemIdGetLength(item),.t_tableOid = RelationGetRelid(table)};
+		HeapTupleData row;
 
-		if (!ItemIdIsNormal(item))
-			continue;
-		row.t_data = (HeapTupleHeader) PageGetItem(page, item);
-		ItemPointerSet(&row.t_self, block, at);
-		if (raft_is_current_xid(HeapTupleHeaderGetXmin(row.t_data)) ||
-			raft_is_deleted_by_us(row.t_data))
+		if (raft_page_row(table, buffer, at, &row) &&
+			(raft_is_current_xid(HeapTupleHeaderGetXmin(row.t_data)) ||
+			 raft_is_deleted_by_us(row.t_data)))
 			rows = lappend(rows, heap_copytuple(&row));
 	}
 	UnlockReleaseBuffer(buffer);

@@ -115,7 +115,7 @@ raft_sql_current_snapshot(PG_FUNCTION_ARGS)
 
 			/*
 			 * The rows that the applier is still storing have an xmin of at least our own.  That
-			 * does not matter where raft_check_xmin_filter() refuses to compare it.
+			 * does not matter where raft_check_xmin_read() refuses to show it.
 			 */
 			raft_applied_read_as_of(&applied, snapshot);
 			xmax = raft_xids_are_out_of_reach(&applied) ? applied.xid_horizon :

@@ -30,8 +30,8 @@ our $fixed_settings = join ' ', map { "-c $_" } qw(DateStyle=ISO extra_float_dig
 
 # Options of pg_resetwal, so that the members' WAL positions, transaction ids and OIDs are far apart.
 my %counters = (
-	a => [qw(-l 000000010000010000000000 -x 0x3000000 -o 1000000)],
-	c => [qw(-l 000000010000001000000000 -x 0x6000000 -o 500000 -e 3)]);
+	a => [qw(-l 000000010000010000000000 -x 0x900000 -o 1000000)],
+	c => [qw(-l 000000010000001000000000 -x 0x1200000 -o 500000 -e 3)]);
 
 my $directory = File::Spec->rel2abs(PostgreSQL::Test::Utils::tempdir());
 

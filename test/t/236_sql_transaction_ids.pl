@@ -164,6 +164,7 @@ cmp_ok(as_clerk('c', 'SELECT txid_current()'), '<', 30_000, 'a failover skips fe
 
 lead_on('a');
 skip_on('a', 'epochs', 3);
+skip_on('a', 'xids',   20_000_000);
 store_ids(1);
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', $cluster->join_statement('d', 'a'));
@@ -174,9 +175,18 @@ store_ids(1);
 $cluster->becomes(['d'],
 	'SELECT max(xact) < pg_snapshot_xmin(pg_current_snapshot()) FROM outbox',
 	't', 'the reader of an outbox goes on, on a follower that is several epochs behind');
-like(as_clerk('d', 'SELECT count(*) FROM outbox WHERE xmin::text::bigint >= 9000'),
-	qr/^55000 /, 'that follower refuses a loader, from which its xmin would hide rows');
-like(as_clerk('d', 'SELECT xmin FROM outbox'), qr/^\d+$/, 'that follower still shows xmin');
+
+# Returns the number of rows whose xmin is before their transaction's id, as a client would find out.
+sub missed_rows
+{
+	my $result = $cluster->client($_[0], user => 'clerk')->query('SELECT xmin, xact::xid FROM outbox');
+
+	return $result->{error}{M} // scalar grep { $_->[0] < $_->[1] } @{ $result->{rows} };
+}
+
+$cluster->catch_up;
+is(missed_rows('c'), 0, 'no xmin is too low on a follower that was epochs and millions of ids behind');
+is(missed_rows('d'), 0, 'no xmin is too low on a new server');
 
 my $planned = $cluster->client('d', user => 'clerk');
 $planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
@@ -185,22 +195,8 @@ as_clerk('a', q{INSERT INTO outbox (body) VALUES (NULL)});
 lead_on('d');
 is_beyond(
 	'transaction ids continue on a node that has only a snapshot, and is several epochs behind');
-like(as_clerk('d', "SELECT count(*) FROM $_"), qr/^55000 /, "as the leader, it refuses $_")
-  foreach "outbox WHERE xmin::text::bigint >= $mark", "outbox WHERE age(xmin) <= age('$mark'::xid)",
-  "outbox, generate_series($mark, $mark) m WHERE xmin::text::bigint >= m",
-  "(SELECT xmin::text::bigint x FROM outbox OFFSET 0) o WHERE x >= $mark",
-  "outbox, LATERAL (SELECT WHERE $mark <= xmin::text::bigint OFFSET 0) s",
-  "outbox HAVING count(*) FILTER (WHERE xmin::text::bigint >= $mark) > 0",
-  "outbox WHERE sign(xmin::text::bigint - $mark) <> -1",
-  "outbox o WHERE (SELECT xmin::text::bigint FROM outbox WHERE xact = o.xact LIMIT 1) >= $mark";
-is(as_clerk('d', 'SELECT count(*) FROM outbox WHERE xmin IS NULL'), 0, 'a test for null works there');
-my $version = as_clerk('d', 'SELECT xmin FROM outbox ORDER BY xact LIMIT 1');
-is(as_clerk('d', "SELECT count(*) > 0 FROM outbox WHERE $_ = '$version'"),
-	't', "optimistic locking by $_ works there")
-  foreach 'xmin', 'xmin::text::bigint';
-my $loader = 'SELECT count(*) > 0 FROM outbox WHERE xmin::text::bigint >= 0';
-my ($remedy) = $planned->query($loader)->{error}{H} =~ /(ALTER ROLE .*)\.$/;
-is(as_clerk('d', $remedy) // as_clerk('d', $loader), 't', 'a loader that has begun anew goes on');
+is(as_clerk('d', "SELECT count(*) FROM outbox WHERE xact::xid::text::bigint > $mark AND $_"), 1, "as the leader, it finds the new row by $_")
+  foreach "xmin::text::bigint >= $mark", "age(xmin) <= age('$mark'::xid)";
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
@@ -220,13 +216,14 @@ is( as_clerk(
 	't',
 	'the functions for transaction ids can be called in FROM');
 cmp_ok(elsewhere('d', 'SELECT txid_current()'),
-	'<', 10_000, "the ids of a server's other databases do not jump");
+	'<', 21_000_000, "a server's other databases get no epochs");
 is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
 store_ids(1);
 lead_on('b');
 is_beyond('transaction ids continue on the next leader');
-like(as_clerk('b', $loader), qr/^55000 /, 'that loader is refused again when the ids jump again');
+cmp_ok(as_clerk('b', 'SELECT txid_current() % (1::bigint << 32)') - $mark,
+	'<', 30_000, 'its ids do not jump, although both leaders add epochs');
 store_ids(1);
 my $is_passed = 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox';
 ok( $cluster->wait_until('the horizon', sub { on_standby('postgres', $is_passed) eq 't' }),
@@ -245,6 +242,14 @@ $cluster->set_names(qw(a b c));
 # --- 2^31 transactions after an election ---
 
 lead_on('a');
+$cluster->execute('a', q{SELECT raft_remove_node('b')});
+$cluster->set_names(qw(a c));
+
+# An old transaction brings c so close to wraparound that it cannot follow.
+$old = $cluster->client('c', dbname => 'template1');
+$old->query('BEGIN; SELECT pg_current_xact_id()');
+skip_on('c', 'xids', 1_510_000_000);
+
 elsewhere('a', 'ALTER DATABASE template0 ALLOW_CONNECTIONS true');
 foreach my $n (1 .. 2)
 {
@@ -257,12 +262,25 @@ is( as_clerk(
 		'INSERT INTO outbox DEFAULT VALUES', 'COMMIT'),
 	undef,
 	'SERIALIZABLE works 2^31 transactions after the election');
+$cluster->catch_up;
+like(as_clerk('c', 'SELECT xmin FROM outbox'),
+	qr/^55000 /, 'a follower that cannot follow the ids refuses to show xmin');
 lead_on('c');
 is_beyond('transaction ids continue on a follower after 2^31 transactions of the leader');
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
-	'<', 100_000, 'added epochs bring no server closer to wraparound');
+	'<', 1_531_000_000, 'added epochs bring no server closer to wraparound');
 
-$cluster->node('c')->safe_psql('postgres', "SELECT raft_remove_node('$_')") foreach qw(a b);
+$cluster->execute('c', 'CREATE VIEW versions AS SELECT xmin AS x FROM outbox; GRANT ALL ON versions TO clerk');
+like(as_clerk('c', $_), qr/^55000 /, "as the leader, it refuses $_")
+  foreach 'SELECT xmin FROM outbox', 'TABLE versions', 'COPY (SELECT xmin FROM outbox) TO STDOUT',
+  "SELECT count(*) FROM outbox WHERE age(xmin) <= age('$mark'::xid)",
+  'UPDATE outbox SET body = body RETURNING xmin';
+is(as_clerk('c', 'SELECT count(xmin) > 0 FROM pg_class'), 't', 'it shows the xmin of catalogs');
+my $loader = 'SELECT count(*) > 0 FROM outbox WHERE xmin::text::bigint >= 0';
+my ($remedy) = $cluster->client('c', user => 'clerk')->query($loader)->{error}{H} =~ /(ALTER ROLE .*)\.$/;
+is(as_clerk('c', $remedy) // as_clerk('c', $loader), 't', 'a loader that has begun anew goes on');
+
+$cluster->execute('c', q{SELECT raft_remove_node('a')});
 like(
 	$cluster->error('c', 'SELECT raft_leave()'),
 	qr/^55000 .*ids would go back/,

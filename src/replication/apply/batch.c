@@ -225,6 +225,8 @@ raft_applier_store(RaftIndex stored, RaftApplied *applied)
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	applied->roles_index = raft_other_logs_last_change();
+	if (group != NULL)
+		applied->xid_epochs = raft_xids_epochs(group);
 	raft_applied_store(stored, applied);
 	if (group != NULL)
 		raft_group_set_has_version_1_1(group, raft_has_version_1_1());
@@ -242,8 +244,6 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	run->applied.term = last->term;
 	run->applied.clock = last->clock;
 	run->applied.next_xid = run->next_xid;
-	if (run->next_xid != 0 && run->xids.horizon == 0)
-		raft_xids_follow(run->next_xid);
 	raft_note_session_commits(&run->xids, stored + 1, run->batch->first - 1);
 	run->applied.seen = &run->xids;
 	raft_applier_store(stored, &run->applied);

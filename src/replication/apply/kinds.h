@@ -44,8 +44,7 @@ typedef struct RaftBatchRun
 	RaftSegment origin;			/* that entry's RAFT_SEGMENT_ORIGIN, if we commit with that origin;
 								 * else empty */
 	uint64		next_xid;		/* highest next xid that these entries report from a leader, not
-								 * counting this node's current term as leader; passed to
-								 * raft_xids_follow(); 0 = none */
+								 * counting this node's current term as leader; 0 = none */
 	RaftSeenXids xids;			/* what these entries say of their transactions' ids */
 
 	/*
@@ -106,8 +105,7 @@ pg_noreturn extern void raft_report_damaged_entry(RaftIndex index, const char *d
 extern void raft_applier_store(RaftIndex stored, RaftApplied *applied);
 
 /*
- * Updates raft.applied to say that the first n entries of run->batch are applied, and, if
- * run->next_xid is set, lets this node's xid counter follow the leader's (raft_xids_follow()).
+ * Updates raft.applied to say that the first n entries of run->batch are applied.
  * "stored" is the index that the row must hold beforehand.
  */
 extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);

@@ -35,14 +35,23 @@ void
 raft_batch_reach_xids(const RaftBatch *batch)
 {
 	uint64		highest = 0;
+	uint64		next = 0;
 	RaftSegment segment;
 
 	for (int i = 0; i < batch->n; i++)
 	{
+		const RaftEntry *entry = &batch->entries[i].entry;
+
 		/* A damaged entry must not prevent its own skipping. */
-		if (batch->entries[i].skipped_by == 0 && find_segment(&batch->entries[i].entry, &segment))
+		if (batch->entries[i].skipped_by != 0)
+			continue;
+		if (find_segment(entry, &segment))
 			highest = Max(highest, raft_xid_segment_id(&segment));
+		else if (raft_is_transaction(entry->kind) &&
+				 raft_segment_find(entry->data, entry->size, RAFT_SEGMENT_NEXT_XID, &segment))
+			next = Max(next, raft_xids_decode(&segment));
 	}
+	raft_xids_follow(next);
 	(void) raft_xids_reach(highest);
 }
 

@@ -5,15 +5,11 @@
  *
  * Applications such as PgQ store pg_current_xact_id() and pg_current_snapshot() in rows, and rely
  * on later transactions having higher ids.  So each entry carries the leader's next id, which is
- * beyond the ids in both results, and the applier keeps the highest such id in raft.applied.  A
- * node gets beyond that id in one of two ways:
+ * beyond the ids in both results, and the applier keeps the highest such id in raft.applied.
  *
- * 1. It uses up xids.  Followers do that all the time, so normally all nodes have similar
- * counters.
- *
- * 2. If it is more than MAX_DISTANCE xids behind, or using them up would bring wraparound too
- * close, a new leader adds whole epochs to the ids that SQL sees in this database
- * (session/transaction_ids.c).  The server's counter stays, so nothing else is affected.
+ * Followers keep up with that id in two ways.  They use up xids, until the lower 32 bits of their
+ * counter are the leader's: a row's xmin has only those.  For the rest of the distance, they add whole
+ * epochs to the ids that SQL sees in this database (session/transaction_ids.c).
  *
  * A "visible id" is an id as SQL sees it: the server's full xid plus these added epochs.
  *
@@ -22,9 +18,11 @@
 #include "replication/builtins/xids.h"
 
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "postmaster/bgwriter.h"
 #include "replication/builtins/builtin_functions.h"
 #include "replication/builtins/xid_segment.h"
 #include "server/group/workers.h"
@@ -32,22 +30,16 @@
 #include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "util/assert.h"
+#include "util/disk_reserve.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
 
 /*
- * With entries that do not name their ids, as before ALTER EXTENSION, a follower uses up xids only
- * once it is this many behind the leader.
+ * The most xids that we use up between two checkpoints.  That takes about a second, and writes 64 MB
+ * each of WAL and of pg_subtrans.
  */
-#define FOLLOW_DISTANCE		4096
-
-/*
- * The most xids that we use up at once to catch up with a leader's counter.  That takes about a
- * second, and writes 64 MB of WAL.  A node that is further behind uses up none; if it becomes the
- * leader, it adds epochs to the ids that SQL sees instead.
- */
-#define MAX_DISTANCE		(1 << 24)
+#define CATCH_UP_STEP		(1 << 24)
 
 /*
  * A new leader's transaction ids begin at least this far beyond the highest id in the log.  So each
@@ -78,7 +70,8 @@ struct RaftXids
 	pg_atomic_uint64 term;
 
 	/*
-	 * Copy of raft.applied.xid_epochs: SQL sees this server's full xids plus this many times 2^32.
+	 * SQL sees this server's full xids plus this many times 2^32.  raft_xids_reach() raises it,
+	 * and the transaction that follows stores it in raft.applied.xid_epochs.
 	 */
 	pg_atomic_uint64 epochs;
 
@@ -121,6 +114,7 @@ static void
 reset_xids(RaftGroup *group)
 {
 	pg_atomic_write_u64(&group->xids->term, 0);
+	pg_atomic_write_u64(&group->xids->epochs, 0);
 	pg_atomic_write_u32(&group->xids->were_never_shown, 0);
 }
 
@@ -128,11 +122,27 @@ const RaftGroupPart raft_xids_part = {
 	.pointer = offsetof(RaftGroup, xids),.size = sizeof(RaftXids),.init = shmem_init,.reset = reset_xids
 };
 
+/* Raises a shared value to at least "least". */
+static void
+advance(pg_atomic_uint64 *value, uint64 least)
+{
+	uint64		old = pg_atomic_read_u64(value);
+
+	while (old < least && !pg_atomic_compare_exchange_u64(value, &old, least))
+		continue;
+}
+
 void
 raft_xids_load(RaftGroup *group, const RaftApplied *applied)
 {
-	pg_atomic_write_u64(&group->xids->epochs, applied->xid_epochs);
+	advance(&group->xids->epochs, applied->xid_epochs);
 	pg_atomic_write_u32(&group->xids->were_never_shown, applied->xids_complete == 0);
+}
+
+uint64
+raft_xids_epochs(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->xids->epochs);
 }
 
 void
@@ -168,7 +178,7 @@ raft_xids_offset(uint64 *floor)
 
 	if (raft_xids_are_ready(group))
 	{
-		applied.xid_epochs = pg_atomic_read_u64(&group->xids->epochs);
+		applied.xid_epochs = raft_xids_epochs(group);
 		applied.next_xid = pg_atomic_read_u64(&group->xids->floor);
 	}
 	else
@@ -227,18 +237,7 @@ raft_xids_are_requested(void)
 uint64
 raft_xids_own_id(RaftGroup *group)
 {
-	return U64FromFullTransactionId(GetTopFullTransactionId()) +
-		(pg_atomic_read_u64(&group->xids->epochs) << 32);
-}
-
-/* Raises a shared value to at least "least". */
-static void
-advance(pg_atomic_uint64 *value, uint64 least)
-{
-	uint64		old = pg_atomic_read_u64(value);
-
-	while (old < least && !pg_atomic_compare_exchange_u64(value, &old, least))
-		continue;
+	return U64FromFullTransactionId(GetTopFullTransactionId()) + (raft_xids_epochs(group) << 32);
 }
 
 void
@@ -306,7 +305,7 @@ raft_xids_encode(RaftGroup *group, StringInfo out)
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_NEXT_XID);
 
 	(void) GetTopTransactionId();
-	pq_sendint64(out, next_visible_id(pg_atomic_read_u64(&group->xids->epochs)));
+	pq_sendint64(out, next_visible_id(raft_xids_epochs(group)));
 	raft_segment_end(out, begin);
 	raft_xid_segment_encode(group, out, true);
 }
@@ -326,68 +325,129 @@ raft_xids_decode(const RaftSegment *segment)
 }
 
 /*
- * Uses up xids until this server's next full xid, plus "epochs" times 2^32, is "target".  Returns
- * true if it has done so, or if it does nothing because the counter is ahead or less than "least"
- * behind.  Does nothing and returns false if the counter is more than MAX_DISTANCE behind, or if
- * the target is too close to xid wraparound (raft_consume_xids()).
- *
- * We never go beyond the target, so that two servers that follow each other in different groups do
- * not drive each other's counters up.
+ * Returns how many xids a server with the next id "next" must use up, so that its rows' xmin is not
+ * before the higher "id".  Loaders compare these 32 bits as numbers, or by age().  Just after
+ * wraparound only the latter holds, as on any server.
  */
+static uint32
+xids_missing(uint64 next, uint64 id)
+{
+	uint32		ahead = (uint32) (next - id);
+
+	if (ahead <= CATCH_UP_STEP || (ahead <= PG_INT32_MAX && (uint32) next >= (uint32) id))
+		return 0;
+	return (uint32) (id - next);
+}
+
+/* Returns true if the disks have room for the files of one CATCH_UP_STEP. */
 static bool
-consume_up_to(uint64 target, uint64 epochs, uint64 least)
+has_room_for_step(void)
 {
-	uint64		next = next_visible_id(epochs);
-
-	if (!raft_crosses(FOLLOW_DISTANCE, target >= next + least))
-		return true;
-	return !raft_exceeds(target - next, MAX_DISTANCE) &&
-		raft_consume_xids(FullTransactionIdFromU64(target - (epochs << 32)));
+	return raft_disk_measure() >=
+		RAFT_RESERVE_CHECKPOINT + 2 * CATCH_UP_STEP * sizeof(TransactionId) / wal_segment_size;
 }
 
-void
-raft_xids_follow(uint64 next)
-{
-	(void) consume_up_to(next, raft_xids_offset(NULL) >> 32, raft_threshold(FOLLOW_DISTANCE));
-}
-
-bool
-raft_xids_reach(uint64 id)
+/* Calls raft_consume_xids() in a transaction of its own. */
+static bool
+consume_up_to(uint64 target)
 {
 	MemoryContext context = CurrentMemoryContext;
-	uint64		epochs = pg_atomic_read_u64(&raft_group_require()->xids->epochs);
-	uint64		next = next_visible_id(epochs);
 	bool		has_reached;
 
-	/* The applier calls this for each batch, so begin no transaction in vain. */
-	if (next >= id || id - next > MAX_DISTANCE)
-		return next >= id;
 	StartTransactionCommand();
-	has_reached = consume_up_to(id, epochs, 1);
+	has_reached = raft_consume_xids(FullTransactionIdFromU64(target));
 	CommitTransactionCommand();
 	MemoryContextSwitchTo(context);
 	return has_reached;
 }
 
+/* Adds so many epochs that the next visible id is at least "id". */
+static void
+add_epochs(RaftGroup *group, uint64 id)
+{
+	uint64		next = next_visible_id(0);
+
+	if (next < id)
+		advance(&group->xids->epochs, (id - next + PG_UINT32_MAX) >> 32);
+}
+
+bool
+raft_xids_reach(uint64 id)
+{
+	RaftGroup  *group = raft_group_require();
+
+	for (int step = 0;; step++)
+	{
+		uint64		next = next_visible_id(0);
+		uint32		missing;
+
+		if (next + (raft_xids_epochs(group) << 32) >= id)
+			return true;
+
+		/*
+		 * We never go beyond the id, so that two servers that follow each other in different
+		 * groups do not drive each other's counters up.
+		 */
+		missing = xids_missing(next, id);
+		if (!raft_exceeds(missing, CATCH_UP_STEP))
+		{
+			if (missing > 0 && !consume_up_to(next + missing))
+				return false;
+			add_epochs(group, id);
+			return true;
+		}
+		if (!has_room_for_step() || !consume_up_to(next + CATCH_UP_STEP))
+			return false;
+		if (step == 0)
+			ereport(LOG,
+					(errmsg("using up %u transaction ids to catch up with the Raft group", missing)));
+		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE | CHECKPOINT_WAIT);	/* frees the files */
+	}
+}
+
+void
+raft_xids_follow(uint64 next)
+{
+	if (raft_crosses(RAFT_XID_FOLLOW_DISTANCE,
+					 next >= next_visible_id(raft_xids_epochs(raft_group_require())) +
+					 raft_threshold(RAFT_XID_FOLLOW_DISTANCE)))
+		(void) raft_xids_reach(next);
+}
+
 /*
  * Makes sure that the next transaction id that SQL sees here is beyond all ids of earlier leaders.
- * It uses up xids if it can, and otherwise increases applied->xid_epochs and stores that in
- * raft.applied.  Does nothing if applied->next_xid, the highest id that the log has carried, is 0.
  */
 static void
-pass_earlier_leaders(RaftApplied *applied)
+pass_earlier_leaders(RaftGroup *group)
 {
-	uint64		target = applied->next_xid + ELECTION_GAP;
+	RaftApplied applied;
+	uint64		target;
+	bool		has_reached;
 
-	if (applied->next_xid == 0 || consume_up_to(target, applied->xid_epochs, 1))
+	StartTransactionCommand();
+	raft_applied_read(&applied);
+	CommitTransactionCommand();
+	advance(&group->xids->epochs, applied.xid_epochs);
+	target = applied.next_xid == 0 ? 0 : applied.next_xid + ELECTION_GAP;
+	has_reached = raft_xids_reach(target);
+	add_epochs(group, target);
+	if (has_reached && applied.xid_epochs == raft_xids_epochs(group))
 		return;
-	while (next_visible_id(applied->xid_epochs) < target)
-		applied->xid_epochs++;
-	raft_applied_store(applied->index, applied);
-	ereport(LOG,
-			(errmsg("transaction ids in this database continue in epoch %u",
-					(uint32) (next_visible_id(applied->xid_epochs) >> 32)),
-			 errdetail("This server cannot use up enough ids to reach those of the previous leader.")));
+
+	StartTransactionCommand();
+	raft_applied_read(&applied);
+	applied.xid_epochs = raft_xids_epochs(group);
+	if (!has_reached)
+	{
+		/* The lower 32 bits of the ids, which a loader compares with xmin, are going back. */
+		applied.xmin_valid_from = raft_xids_own_id(group);
+		ereport(LOG,
+				(errmsg("transaction ids in this database continue in epoch %u",
+						(uint32) (applied.xmin_valid_from >> 32)),
+				 errdetail("This server cannot use up enough ids to reach those of the previous leader.")));
+	}
+	raft_applied_store(applied.index, &applied);
+	CommitTransactionCommand();
 }
 
 void
@@ -396,10 +456,7 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 	RaftApplied applied;
 	uint64		xmin;
 
-	StartTransactionCommand();
-	raft_applied_read(&applied);
-	pass_earlier_leaders(&applied);
-	CommitTransactionCommand();
+	pass_earlier_leaders(group);
 
 	/*
 	 * Commit a transaction with a new xid, because the xmax of an MVCC snapshot follows the last
@@ -417,13 +474,12 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	xmin = raft_full_xid(GetActiveSnapshot()->xmin);
+	raft_applied_read(&applied);
 	raft_builtins_replace(applied.xid_epochs > 0 || xmin < applied.next_xid);
-	raft_applied_read(&applied);	/* pass_earlier_leaders() may have changed xmin_valid_from */
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 
 	raft_assert(next_visible_id(applied.xid_epochs) > applied.next_xid);
-	pg_atomic_write_u64(&group->xids->epochs, applied.xid_epochs);
 	pg_atomic_write_u64(&group->xids->floor, applied.next_xid);
 	pg_atomic_write_u64(&group->xids->xmin_valid_from, applied.xmin_valid_from);
 	pg_atomic_write_u64(&group->xids->first, next_visible_id(applied.xid_epochs));

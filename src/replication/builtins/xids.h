@@ -90,18 +90,20 @@ extern bool raft_xids_are_out_of_reach(const RaftApplied *applied);
 extern bool raft_xids_leads_with_valid_xmin(RaftGroup *group);
 
 /*
- * Advances this server's xid counter to "next", the leader's next transaction id as SQL sees it,
- * by using up xids.  Does nothing if the counter is less than FOLLOW_DISTANCE or more than
- * MAX_DISTANCE behind, or if "next" is too close to xid wraparound on this server.  The applier
- * calls this within a transaction.
+ * Uses up xids and adds epochs, so that this server's next transaction has at least this visible id.
+ * That takes a minute for each billion xids, of which there can be four.  Returns false if it has to
+ * stop, because wraparound comes too close or a disk is nearly full.  Call this outside a transaction.
+ */
+extern bool raft_xids_reach(uint64 id);
+
+/*
+ * Does that for the leader's next id, from an entry that does not name its own ids, unless this
+ * server is less than RAFT_XID_FOLLOW_DISTANCE behind.
  */
 extern void raft_xids_follow(uint64 next);
 
-/*
- * Uses up xids so that this server's next transaction has at least this visible id.  Returns false if
- * that is as far away as raft_xids_follow() refuses.  Call this outside a transaction.
- */
-extern bool raft_xids_reach(uint64 id);
+/* Returns the number of added epochs, for the next version of the row of raft.applied. */
+extern uint64 raft_xids_epochs(RaftGroup *group);
 
 /*
  * Prepares this node to lead in a term, by making sure that pg_current_xact_id() returns higher

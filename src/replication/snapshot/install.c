@@ -52,7 +52,6 @@
 #include "util/architecture.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
-#include "util/disk_reserve.h"
 #include "util/injection_point.h"
 #include "util/table_storage.h"
 #include "utils/fmgrprotos.h"
@@ -374,34 +373,6 @@ lock_commits_out(RaftGroup *group)
 #define XID_MARGIN		20000
 
 /*
- * A server that is far behind the leader's xid counter uses up at most MAX_CATCH_UP xids, which
- * writes 4 GB of WAL.  It does so in steps that each write 32 MB of WAL and of pg_subtrans.
- */
-#define MAX_CATCH_UP	(1 << 30)
-#define CATCH_UP_STEP	(1 << 23)
-
-/*
- * Is like raft_xids_reach(), but with "may_catch_up" goes up to MAX_CATCH_UP while the disks have
- * room.  Otherwise no new server could follow the counter of a group that has run for some days.
- */
-static bool
-reach_xid(uint64 id, bool may_catch_up)
-{
-	uint32		segments = 2 * CATCH_UP_STEP * sizeof(TransactionId) / wal_segment_size;
-
-	for (;;)
-	{
-		uint64		next = U64FromFullTransactionId(ReadNextFullTransactionId());
-
-		if (!may_catch_up || id <= next + CATCH_UP_STEP || id > next + MAX_CATCH_UP ||
-			raft_disk_measure() < RAFT_RESERVE_CHECKPOINT + segments ||
-			!raft_xids_reach(next + CATCH_UP_STEP))
-			return raft_xids_reach(id);
-		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE | CHECKPOINT_WAIT);	/* frees both */
-	}
-}
-
-/*
  * Publishes the Raft snapshot's log index, the number of its tables, and the total size of its
  * relations ("items") in shared memory, for the monitoring views.
  */
@@ -525,18 +496,11 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	RaftSeenXids seen = {.has_gap = true,.has_all_rows = true};
 	uint64		next_xid;
 	bool		must_reach;
-	bool		may_catch_up;
 
 	raft_assert(!group->is_witness);
 	raft_twophase_hooks->before_install(group);
 	next_xid = raft_source_next_xid(&seen.horizon);
 	must_reach = seen.horizon != 0;
-
-	/* CREATE DATABASE must not have to wait so long.  Its group has no horizon yet. */
-	StartTransactionCommand();
-	may_catch_up = seen.horizon != 0 || is_repair || !OidIsValid(raft_roles_database()) ||
-		raft_roles_database() == MyDatabaseId;
-	CommitTransactionCommand();
 
 	/*
 	 * Our rows need an xmin of at least their transactions' ids on the leader.  But we must choose
@@ -545,7 +509,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	 */
 	for (uint64 margin = XID_MARGIN;; margin *= 2)
 	{
-		bool		has_reached = !must_reach || reach_xid(next_xid + margin, may_catch_up);
+		bool		has_reached = !must_reach || raft_xids_reach(next_xid + margin);
 
 		StartTransactionCommand();
 		PushActiveSnapshot(GetTransactionSnapshot());
@@ -592,6 +556,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	state->applied.seen = &seen;
+	state->applied.xid_epochs = raft_xids_epochs(group);
 	raft_applied_store(stored, &state->applied);
 	raft_autostart_note_empty(false);
 	raft_configuration_store(&state->configuration);

@@ -85,8 +85,7 @@ begin_snapshot(RaftInstalled *installed, RaftApplied *applied)
 		.index = installed->index,.term = installed->term,.clock = installed->clock,
 		.failures = raft_remote_number(row, 0, 6),.function = raft_remote_value(row, 0, 7),
 		.ahead = raft_remote_number(row, 0, 8),.next_xid = raft_remote_number(row, 0, 9),
-		.oldest_chunk = raft_remote_number(row, 0, 11),
-		.xid_epochs = 0			/* 0 makes raft_applied_store() keep this node's value */
+		.oldest_chunk = raft_remote_number(row, 0, 11)
 	};
 	raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
 	PQclear(row);

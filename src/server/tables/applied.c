@@ -171,26 +171,19 @@ store_seen_xids(const RaftSeenXids *seen, Datum *values, bool *nulls)
 	nulls[APPLIED_RECENT_XIDS] = recent == NULL;
 }
 
-/*
- * Returns the new raft.applied.xmin_valid_from.  "values" is the new row, except that it still has
- * the old number of epochs.
- */
+/* Returns the new raft.applied.xmin_valid_from.  "values" is the rest of the new row. */
 static uint64
 xmin_valid_from(const RaftApplied *applied, const Datum *values, const bool *nulls)
 {
-	uint64		epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
-	uint64		xid = U64FromFullTransactionId(GetTopFullTransactionId());
-
-	/* The lower 32 bits of the ids, which a loader compares with xmin, may be going back. */
-	if (applied->xid_epochs > epochs)
-		return xid + (applied->xid_epochs << 32);
+	uint64		id = U64FromFullTransactionId(GetTopFullTransactionId()) +
+		(DatumGetUInt64(values[APPLIED_XID_EPOCHS]) << 32);
 
 	/* This transaction's rows get a lower xmin than they had on the leader. */
-	if (raft_xid_is_behind(xid + (epochs << 32), added_number(values, nulls, APPLIED_XID_HORIZON)))
+	if (raft_xid_is_behind(id, added_number(values, nulls, APPLIED_XID_HORIZON)))
 		return DatumGetUInt64(values[APPLIED_NEXT_XID]);
-	if (applied->seen != NULL && applied->seen->has_all_rows && epochs == 0)
+	if (applied->seen != NULL && applied->seen->has_all_rows)
 		return 0;
-	return added_number(values, nulls, APPLIED_XMIN_VALID_FROM);
+	return Max(applied->xmin_valid_from, added_number(values, nulls, APPLIED_XMIN_VALID_FROM));
 }
 
 void
@@ -219,10 +212,10 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 	values[APPLIED_OLDEST_CHUNK] = UInt64GetDatum(applied->oldest_chunk);
 	if (applied->next_xid > DatumGetUInt64(values[APPLIED_NEXT_XID]))
 		values[APPLIED_NEXT_XID] = UInt64GetDatum(applied->next_xid);
-	values[APPLIED_XMIN_VALID_FROM] = UInt64GetDatum(xmin_valid_from(applied, values, nulls));
-	nulls[APPLIED_XMIN_VALID_FROM] = false;
 	if (applied->xid_epochs > DatumGetUInt64(values[APPLIED_XID_EPOCHS]))
 		values[APPLIED_XID_EPOCHS] = UInt64GetDatum(applied->xid_epochs);
+	values[APPLIED_XMIN_VALID_FROM] = UInt64GetDatum(xmin_valid_from(applied, values, nulls));
+	nulls[APPLIED_XMIN_VALID_FROM] = false;
 	values[APPLIED_ROLES_INDEX] = UInt64GetDatum(applied->roles_index);
 	nulls[APPLIED_ROLES_INDEX] = false;
 	nulls[APPLIED_FUNCTION] = applied->function == NULL;

@@ -66,19 +66,22 @@ extern void raft_applied_read_as_of(RaftApplied *applied, Snapshot snapshot);
 /*
  * Stores *applied in the row of raft.applied.  "before" is the index that the caller expects the
  * row to contain; any other value raises an ERROR, because something else must have changed the
- * table.  The stored next_xid and xid_epochs never decrease, so passing 0 for them keeps their
+ * table.  The stored next_xid, xid_epochs and xmin_valid_from are kept if we pass lower
  * values.
  */
 extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
 
 /*
- * Returns true if a node that gives out this id has not been able to follow the leader to a horizon.
- * The margin is for entries that do not name their ids (FOLLOW_DISTANCE in builtins/xids.c).
+ * With entries that do not name their ids, as before ALTER EXTENSION, a follower uses up xids only
+ * once it is this many behind the leader.
  */
+#define RAFT_XID_FOLLOW_DISTANCE	4096
+
+/* Returns true if a node that gives out this id has not been able to follow the leader to a horizon. */
 static inline bool
 raft_xid_is_behind(uint64 id, uint64 horizon)
 {
-	return id + 4096 < horizon;
+	return id + RAFT_XID_FOLLOW_DISTANCE < horizon;
 }
 
 /*

@@ -30,6 +30,7 @@
 #include "replication/order/pressure.h"
 #include "replication/roles/fallback_settings.h"
 #include "replication/roles/fallback_workers.h"
+#include "replication/roles/role_oids.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
@@ -96,7 +97,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_history_part, &raft_parallel_part, &raft_pressure_part, &raft_unserved_part,
 	&raft_worker_failures_part, &raft_twophase_part, &raft_inspection_part,
-	&raft_shown_positions_part
+	&raft_shown_positions_part, &raft_role_oids_part
 };
 
 /*

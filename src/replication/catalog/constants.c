@@ -31,6 +31,7 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_type.h"
 #include "nodes/makefuncs.h"
+#include "replication/roles/role_oids.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/role_columns.h"
 #include "util/pg_private.h"
@@ -206,15 +207,19 @@ void
 raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 {
 	ArrayType  *missing = fast_default_of(catalog, row);
-	const RaftCodec *codec;
 
-	if (missing != NULL && (codec = codec_if_varying(ARR_ELEMTYPE(missing))) != NULL)
+	if (missing != NULL)
 	{
 		Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
+		Datum		value = fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen);
+		const RaftCodec *codec = codec_if_varying(ARR_ELEMTYPE(missing));
 
-		raft_role_columns_note(column->attrelid, codec);
-		raft_value_send(codec, fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen),
-						out);
+		raft_role_oids_note(raft_value_oids(raft_codec_make(ARR_ELEMTYPE(missing)), value));
+		if (codec != NULL)
+		{
+			raft_role_columns_note(column->attrelid, codec);
+			raft_value_send(codec, value, out);
+		}
 	}
 	put_trees(out, catalog, row, true);
 }

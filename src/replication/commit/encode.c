@@ -27,11 +27,23 @@
 #include "replication/origin.h"
 #include "replication/roles/other_logs.h"
 #include "replication/roles/records.h"
+#include "replication/roles/role_oids.h"
 #include "replication/writeset/divergence.h"
 #include "replication/writeset/events.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/padding.h"
 #include "replication/writeset/writeset.h"
+
+/* Appends the roles whose OIDs the encoded rows have in columns of type oid. */
+static void
+encode_role_oids(StringInfo out)
+{
+	List	   *records = raft_role_oids_describe();
+	StringInfo	data = records == NIL ? NULL : raft_records_encode(records);
+
+	if (data != NULL)
+		raft_segment_append(out, RAFT_SEGMENT_PLACEHOLDER_ROLES, data->data, data->len);
+}
 
 RaftGroup *
 raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
@@ -53,6 +65,7 @@ raft_commit_encode(RaftStream *stream, const RaftChanges *catalogs)
 	raft_catalog_encode_rows(stream, catalogs);
 	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
+	encode_role_oids(&stream->data);
 	if (raft_keeps_events())
 	{
 		raft_divergence_check_written(raft_catalog_changes() != NULL);

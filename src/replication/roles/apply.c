@@ -24,6 +24,7 @@
 #include "replication/roles/describe.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
+#include "replication/roles/role_oids.h"
 #include "replication/roles/store.h"
 #include "server/group/group.h"
 #include "server/instance/node_label.h"
@@ -484,6 +485,7 @@ apply_records(const Applying *applying, const List *records)
 				 errdetail("The group of database \"%s\" governs them.",
 						   get_database_name(raft_roles_database()))));
 	apply_roles(applying, records);
+	raft_role_oids_check(of_kind(records, RAFT_RECORD_ROLE_OID));
 	foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_DATABASE))
 		raft_store_database(record);
 	foreach_ptr(RaftRecord, record, of_kind(records, RAFT_RECORD_TABLESPACE))

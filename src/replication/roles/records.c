@@ -161,6 +161,7 @@ is_part(RaftRecordKind kind)
 		case RAFT_RECORD_DATABASE:
 		case RAFT_RECORD_TABLESPACE:
 		case RAFT_RECORD_LOG_INDEX:
+		case RAFT_RECORD_ROLE_OID:
 			return false;
 		case RAFT_RECORD_DIFFERENCE:
 		case RAFT_RECORD_PASSWORD:

@@ -46,6 +46,8 @@ typedef enum RaftRecordKind
 									 * privileges and RAFT_OPTION_NO_ACL are as for the database */
 	RAFT_RECORD_LOG_INDEX = 'W',	/* the receiver must first apply the log of the group with the
 									 * id "name" up to the index "value" (other_logs.c) */
+	RAFT_RECORD_ROLE_OID = 'O', /* a column of type oid has "value", the sender's OID of the role
+								 * with the key "name" (role_oids.c) */
 
 	/*
 	 * Each of the remaining kinds describes one property of a role or of the database, and is

@@ -37,6 +37,7 @@
 #include "replication/snapshot/items.h"
 #include "replication/snapshot/locks.h"
 #include "replication/snapshot/progress.h"
+#include "replication/snapshot/role_oids.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/table_rows.h"
@@ -492,6 +493,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	RaftIndex	index;
 	bool		is_repair = request->least == 0;	/* requested by raft_repair()? */
 	List	   *roles;
+	List	   *volatile differing_roles;
 	RaftGroupInstalled *description;
 	RaftSeenXids seen = {.has_gap = true,.has_all_rows = true};
 	uint64		next_xid;
@@ -542,6 +544,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	if (!is_repair)
 		check_not_overwriting(&before);
 	roles = raft_source_copy_roles(before.index == 0);
+	differing_roles = raft_snapshot_differing_roles(before.index != 0);
 	raft_disk_space_begin();
 	PG_TRY();
 	{
@@ -553,6 +556,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	}
 	PG_END_TRY();
 	raft_roles_install_drops(roles, before.index == 0);
+	raft_snapshot_check_role_oids(differing_roles);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	state->applied.seen = &seen;

@@ -52,6 +52,7 @@ add_part(RaftCodec *codec, Oid type, List **made)
 	const RaftCodec *part = make_codec(type, made);
 
 	codec->has_oid_aliases |= part->has_oid_aliases;
+	codec->has_oids |= part->has_oids;
 	return part;
 }
 
@@ -121,6 +122,7 @@ make_codec(Oid type, List **made)
 	codec->is_packable = form->typlen == -1 && form->typstorage != TYPSTORAGE_PLAIN;
 	codec->alignment = form->typalign;
 	codec->has_oid_aliases = codec->kind == RAFT_KIND_OID_ALIAS || codec->kind == RAFT_KIND_ACLITEM;
+	codec->has_oids = type == OIDOID;
 	codec->element = form->typelem;
 	ReleaseSysCache(tuple);
 	add_parts(codec, made);
@@ -146,6 +148,12 @@ bool
 raft_codec_has_oid_aliases(const RaftCodec *codec)
 {
 	return codec->has_oid_aliases;
+}
+
+bool
+raft_codec_has_oids(const RaftCodec *codec)
+{
+	return codec->has_oids;
 }
 
 bool

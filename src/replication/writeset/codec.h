@@ -60,6 +60,7 @@ struct RaftCodec
 	bool		is_packable;	/* a varlena that may be compressed, or have a short header */
 	char		alignment;		/* pg_type.typalign */
 	bool		has_oid_aliases;	/* values can contain OIDs of roles or databases */
+	bool		has_oids;		/* values are of type oid, or can contain that */
 
 	/* Codec of an array's elements, a range's bounds or a multirange's ranges; otherwise NULL. */
 	const RaftCodec *part;
@@ -95,6 +96,8 @@ typedef struct RaftWriter
 	 * raft_constant_put().
 	 */
 	bool		is_constant;
+
+	List	  **oids;			/* unless NULL, gets each value of type oid */
 } RaftWriter;
 
 /* The bytes from which a value is decoded: "next" is the first unread one. */

@@ -38,6 +38,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/order/pressure.h"
+#include "replication/roles/role_oids.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/divergence.h"
 #include "replication/writeset/encode.h"
@@ -445,7 +446,12 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		else if (version->nulls[i])
 			raft_mark_send(RAFT_MARK_NULL, out);
 		else
+		{
+			/* The key of an old row is not stored. */
+			if (source->layout->has_oids && (!is_key || !raft_has_checksum(operation)))
+				raft_role_oids_note(raft_value_oids(source->layout->codecs[i], version->values[i]));
 			raft_value_send(source->layout->codecs[i], version->values[i], out);
+		}
 		n_keys += is_key;
 	}
 	if (raft_has_checksum(operation))

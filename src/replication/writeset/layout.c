@@ -87,6 +87,7 @@ look_up(RaftLayout *layout, Relation table)
 	{
 		if (layout->codecs[i] == NULL)
 			continue;
+		layout->has_oids |= raft_codec_has_oids(layout->codecs[i]);
 		layout->has_oid_aliases |= raft_codec_has_oid_aliases(layout->codecs[i]);
 		layout->image_varies |= raft_codec_image_varies(layout->codecs[i]);
 		if (!layout->has_unique_key && raft_codec_allows_digest(layout->codecs[i]))

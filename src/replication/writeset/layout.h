@@ -46,6 +46,7 @@ typedef struct RaftLayout
 	/* Without a unique key, the columns that this search can do without; see key_digest.h. */
 	Bitmapset  *digestible;
 
+	bool		has_oids;		/* a column can contain values of type oid */
 	bool		has_oid_aliases;	/* a column can contain OIDs of roles or databases */
 
 	/*

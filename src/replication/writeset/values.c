@@ -223,6 +223,8 @@ raft_put_part(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 	switch (codec->kind)
 	{
 		case RAFT_KIND_PLAIN:
+			if (writer->oids != NULL && codec->has_oids)
+				*writer->oids = lappend_oid(*writer->oids, DatumGetObjectId(value));
 			put_plain(writer->out, codec, value, false);
 			break;
 		case RAFT_KIND_ARRAY:
@@ -341,6 +343,16 @@ raft_value_receive(const RaftCodec *codec, const char **next, const char *end, D
 	return (RaftMark) Min(number, RAFT_MARK_VALUE);
 }
 
+List *
+raft_value_oids(const RaftCodec *codec, Datum value)
+{
+	List	   *oids = NIL;
+
+	if (codec->has_oids)
+		raft_put_part(&(RaftWriter) {makeStringInfo(), RAFT_FOR_COMPARING, false, &oids}, codec, value);
+	return oids;
+}
+
 /* --- comparing --- */
 
 /* The longest value whose contents count in raft_value_checksum(); part of the log's format. */
@@ -355,7 +367,7 @@ raft_value_describe(const RaftCodec *codec, Datum value, StringInfo out)
 void
 raft_constant_put(const RaftCodec *codec, Datum value, bool is_sent, StringInfo out)
 {
-	RaftWriter	writer = {out, is_sent ? RAFT_FOR_SENDING : RAFT_FOR_DESCRIBING, true};
+	RaftWriter	writer = {out, is_sent ? RAFT_FOR_SENDING : RAFT_FOR_DESCRIBING, true, NULL};
 
 	raft_put_part(&writer, codec, value);
 }

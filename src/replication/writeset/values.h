@@ -15,6 +15,7 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
+#include "nodes/pg_list.h"
 
 /*
  * A codec describes how the values of one type are stored and encoded.  It becomes out of date
@@ -44,6 +45,12 @@ extern Oid	raft_codec_type(const RaftCodec *codec);
  */
 extern bool raft_codec_has_oid_aliases(const RaftCodec *codec);
 extern bool raft_type_has_oid_aliases(Oid type);
+
+/* Returns true if the type is oid, or has such a part. */
+extern bool raft_codec_has_oids(const RaftCodec *codec);
+
+/* Returns the values of type oid within a value, which must not be null. */
+extern List *raft_value_oids(const RaftCodec *codec, Datum value);
 
 /*
  * Returns true if the on-disk bytes of the same value of this type can differ between nodes.  That

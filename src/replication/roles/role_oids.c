@@ -1,0 +1,210 @@
+/*-------------------------------------------------------------------------
+ *
+ * role_oids.c
+ *	  Makes sure that a role's OID in a column of type oid names that role on every node.
+ *
+ * A role normally has the same OID on all servers, but not on one that had it before joining.  We
+ * translate regrole, but must not change a mere number.  So we refuse a value that is the OID of such a
+ * role.  The leader asks the other members before it commits.  A member that did not answer checks the
+ * entry, or the rows of a Raft snapshot (snapshot/role_oids.c), and stops.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/role_oids.h"
+
+#include "catalog/pg_largeobject.h"
+#include "miscadmin.h"
+#include "replication/roles/member_roles.h"
+#include "replication/roles/other_logs.h"
+#include "replication/roles/records.h"
+#include "server/net/ask.h"
+#include "server/tables/table.h"
+#include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
+
+#define ASKED_ROLES	1024
+
+/*
+ * The roles about which the leader has asked, in a direct-mapped array.  Without it, each new session
+ * would wait for a member that is silent.
+ */
+struct RaftRoleOids
+{
+	pg_atomic_uint32 asked[ASKED_ROLES];
+};
+
+/* The roles whose OIDs the current transaction stores, in TopTransactionContext. */
+static List *stored_roles = NIL;
+
+/* Initializes a group's RaftRoleOids in shared memory. */
+static void
+shmem_init(void *memory)
+{
+	RaftRoleOids *oids = memory;
+
+	for (int i = 0; i < ASKED_ROLES; i++)
+		pg_atomic_init_u32(&oids->asked[i], InvalidOid);
+}
+
+/* Empties it for another database. */
+static void
+reset_role_oids(RaftGroup *group)
+{
+	shmem_init(group->role_oids);
+}
+
+const RaftGroupPart raft_role_oids_part = {
+	.pointer = offsetof(RaftGroup, role_oids),.size = sizeof(RaftRoleOids),.init = shmem_init,
+	.reset = reset_role_oids
+};
+
+bool
+raft_oid_names_other_object(Oid oid)
+{
+	static const RaftSysCacheId caches[] = {RELOID, TYPEOID, PROCOID, NAMESPACEOID, DATABASEOID};
+
+	for (int i = 0; i < (int) lengthof(caches); i++)
+	{
+		if (SearchSysCacheExists1(caches[i], ObjectIdGetDatum(oid)))
+			return true;
+	}
+	return LargeObjectExists(oid);
+}
+
+/*
+ * Returns true for the members' role.  Each server must have it before it joins, and refusing it would
+ * break all tools that keep a history of pg_stat_activity.
+ */
+static bool
+is_exempt(Oid role)
+{
+	const char *name = raft_own_member_role();
+
+	return name != NULL && get_role_oid(name, true) == role;
+}
+
+/* --- the leader --- */
+
+/* Is called at the end of the transaction. */
+static void
+forget_stored_roles(void)
+{
+	stored_roles = NIL;
+}
+
+void
+raft_role_oids_note(const List *oids)
+{
+	foreach_oid(oid, oids)
+	{
+		MemoryContext context;
+
+		/* The syscache would keep an entry for each of millions of other values. */
+		if (!raft_role_oid_may_differ(oid) || list_member_oid(stored_roles, oid) ||
+			raft_catalog_object(AuthIdRelationId, oid, NULL) == NULL ||
+			raft_oid_names_other_object(oid))
+			continue;
+		raft_forget_at_xact_end(forget_stored_roles);
+		context = MemoryContextSwitchTo(TopTransactionContext);
+		stored_roles = lappend_oid(stored_roles, oid);
+		MemoryContextSwitchTo(context);
+	}
+}
+
+/* Raises an ERROR if a running member has other OIDs for these roles, or other roles with them. */
+static void
+ask_members(RaftGroup *group, const List *roles)
+{
+	StringInfo	values = makeStringInfo();
+	const RaftAnswer *answer;
+
+	foreach_oid(role, roles)
+		appendStringInfo(values, "%s(%u::oid, %s)", values->len > 0 ? ", " : "", role,
+						 quote_literal_cstr(raft_role_key(role, NULL)));
+	answer = raft_ask_others(group,
+							 psprintf("WITH here AS (%s), leader (oid, key) AS (VALUES %s)"
+									  " SELECT l.oid FROM leader l JOIN here h USING (oid)"
+									  " WHERE l.key <> h.key UNION ALL"
+									  " SELECT l.oid FROM leader l JOIN here h USING (key)"
+									  " WHERE l.oid <> h.oid", RAFT_ROLE_OIDS_SQL, values->data));
+	if (answer != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot store the OID of role \"%s\" in a column of type oid",
+						GetUserNameFromId(atooid(raft_answer_text(answer, 0)), false)),
+				 errdetail("OID %s does not name that role on node \"%s\".",
+						   raft_answer_text(answer, 0), answer->name),
+				 errhint("Use type regrole, or replace that node's server by an empty one, which takes the leader's OIDs.")));
+}
+
+List *
+raft_role_oids_describe(void)
+{
+	RaftGroup  *group;
+	List	   *unknown = NIL;
+	List	   *records = NIL;
+
+	if (stored_roles == NIL || !raft_has_version_1_1())
+		return NIL;
+	group = raft_group_require_data("COMMIT");
+	foreach_oid(role, stored_roles)
+	{
+		if (is_exempt(role))
+			continue;
+		if (pg_atomic_read_u32(&group->role_oids->asked[role % ASKED_ROLES]) != role)
+			unknown = lappend_oid(unknown, role);
+		records = lappend(records, raft_record_make(RAFT_RECORD_ROLE_OID, raft_role_key(role, NULL),
+													psprintf("%u", role)));
+	}
+	if (unknown != NIL)
+		ask_members(group, unknown);
+	foreach_oid(role, unknown)
+		pg_atomic_write_u32(&group->role_oids->asked[role % ASKED_ROLES], role);
+	return records == NIL ? NIL : raft_other_logs_describe(records, MyDatabaseId);
+}
+
+/* --- other nodes --- */
+
+bool
+raft_role_oid_differs(const char *key, Oid oid)
+{
+	Oid			role = raft_role_by_key(key, NULL);
+
+	return OidIsValid(role) ? role != oid && !is_exempt(role) : raft_role_key(oid, NULL)[0] != '\0';
+}
+
+void
+raft_role_oid_report(const char *key, Oid oid)
+{
+	Oid			role = raft_role_by_key(key, NULL);
+
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("a column of type oid has a role's OID that differs on this server"),
+			 errdetail("OID %u names role \"%s\" in the Raft group, but not here.", oid, key),
+			 errhint("Drop role \"%s\" on this server if it has yet to join, or else replace the server by an empty one.",
+					 GetUserNameFromId(OidIsValid(role) ? role : oid, false))));
+}
+
+void
+raft_role_oids_check(const List *records)
+{
+	foreach_ptr(const RaftRecord, record, records)
+	{
+		Oid			oid = atooid(record->value);
+
+		/*
+		 * The group that governs the roles may be ahead of ours, and have replaced the role by
+		 * another one with the same key.  Then no member has the old one any more.
+		 */
+		if (raft_role_oid_differs(record->name, oid) &&
+			raft_ask_others(raft_group_require(),
+							psprintf("SELECT oid FROM (%s) r WHERE oid = %u AND key = %s",
+									 RAFT_ROLE_OIDS_SQL, oid,
+									 quote_literal_cstr(record->name))) != NULL)
+			raft_role_oid_report(record->name, oid);
+	}
+}

@@ -1,0 +1,51 @@
+/*-------------------------------------------------------------------------
+ *
+ * role_oids.h
+ *	  Makes sure that a role's OID in a column of type oid names that role on every node.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_ROLES_ROLE_OIDS_H
+#define RAFT_ROLES_ROLE_OIDS_H
+
+#include "raft_pg.h"
+
+#include "access/transam.h"
+#include "catalog/pg_authid.h"
+#include "nodes/pg_list.h"
+#include "server/group/group.h"
+#include "server/tables/role_keys.h"
+
+/* A query for the columns "oid" and "key" of a server's roles. */
+#define RAFT_ROLE_OIDS_SQL \
+	"SELECT r.oid, coalesce(l.label, r.rolname::text) AS key FROM pg_roles r" \
+	" LEFT JOIN pg_shseclabel l ON l.objoid = r.oid AND l.provider = '" RAFT_ROLE_PROVIDER "'"
+
+/* Describes this module's part of a group's shared memory. */
+extern const RaftGroupPart raft_role_oids_part;
+
+/* Returns true if this may be a role's OID that is not the same on all servers. */
+#define raft_role_oid_may_differ(oid)	((oid) >= FirstNormalObjectId || (oid) == BOOTSTRAP_SUPERUSERID)
+
+/* Takes note of the roles among these values of type oid, which the current transaction stores. */
+extern void raft_role_oids_note(const List *oids);
+
+/*
+ * Returns records of these roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a running
+ * member has other OIDs.
+ */
+extern List *raft_role_oids_describe(void);
+
+/* Raises ERROR 55000 if this server contradicts one of these records of kind RAFT_RECORD_ROLE_OID. */
+extern void raft_role_oids_check(const List *records);
+
+/* Returns true if this server has another OID for the role with this key, or another role with the OID. */
+extern bool raft_role_oid_differs(const char *key, Oid oid);
+
+/* Returns true if a value of type oid may well mean something else than a role, such as a large object. */
+extern bool raft_oid_names_other_object(Oid oid);
+
+/* Raises ERROR 55000, because a table has this OID of a role, and raft_role_oid_differs(). */
+pg_noreturn extern void raft_role_oid_report(const char *key, Oid oid);
+
+#endif							/* RAFT_ROLES_ROLE_OIDS_H */

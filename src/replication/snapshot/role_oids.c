@@ -1,0 +1,146 @@
+/*-------------------------------------------------------------------------
+ *
+ * role_oids.c
+ *	  Refuses a Raft snapshot whose columns of type oid would name other roles on this server.
+ *
+ * See roles/role_oids.c.  Most servers have the source's OIDs for all roles, and read no table for this.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/role_oids.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "replication/roles/role_oids.h"
+#include "replication/snapshot/source_connection.h"
+#include "replication/writeset/replicated_tables.h"
+#include "replication/writeset/values.h"
+#include "server/tables/table.h"
+#include "util/catalog_rows.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* A role as the source has it. */
+typedef struct SourceRole
+{
+	Oid			oid;
+	const char *key;
+	bool		is_stored;		/* does a table have that OID? */
+} SourceRole;
+
+/* Sets is_stored for the roles in the hash table that a column of a table names. */
+static void
+search_column(Relation table, AttrNumber column, const RaftCodec *codec, HTAB *roles)
+{
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	SysScanDesc scan = systable_beginscan(table, InvalidOid, false, snapshot, 0, NULL);
+	MemoryContext context = raft_context_create("raft_pg row");
+	HeapTuple	row;
+
+	while (HeapTupleIsValid(row = systable_getnext(scan)))
+	{
+		MemoryContext outer = MemoryContextSwitchTo(context);
+		bool		is_null;
+		Datum		value = heap_getattr(row, column, RelationGetDescr(table), &is_null);
+
+		foreach_oid(oid, is_null ? NIL : raft_value_oids(codec, value))
+		{
+			SourceRole *role = hash_search(roles, &oid, HASH_FIND, NULL);
+
+			if (role != NULL)
+				role->is_stored = true;
+		}
+		MemoryContextSwitchTo(outer);
+		MemoryContextReset(context);
+		CHECK_FOR_INTERRUPTS();
+	}
+	MemoryContextDelete(context);
+	systable_endscan(scan);
+	UnregisterSnapshot(snapshot);
+}
+
+/* Does that for all columns of all replicated tables that can contain values of type oid. */
+static void
+search_tables(HTAB *roles)
+{
+	CommandCounterIncrement();
+	foreach_tuple(row, raft_catalog_all(RelationRelationId, NULL))
+	{
+		Form_pg_class class = RAFT_FORM(pg_class, row);
+		MemoryContext context;
+		Relation	table;
+
+		if (!RELKIND_HAS_TABLE_AM(class->relkind) || !raft_is_replicated(class->oid))
+			continue;
+		context = raft_context_enter("raft_pg table");
+		table = table_open(class->oid, AccessShareLock);
+		for (int i = 0; i < RelationGetNumberOfAttributes(table); i++)
+		{
+			Form_pg_attribute column = TupleDescAttr(RelationGetDescr(table), i);
+			const RaftCodec *codec = column->attisdropped ? NULL : raft_codec_make(column->atttypid);
+
+			if (codec != NULL && raft_codec_has_oids(codec))
+				search_column(table, column->attnum, codec, roles);
+		}
+		table_close(table, AccessShareLock);	/* there may be more tables than locks */
+		raft_context_leave(context);
+	}
+}
+
+/* Returns those of these roles (SourceRole) that a table names, or else those that none does. */
+static List *
+select_roles(const List *roles, bool is_stored)
+{
+	HTAB	   *by_oid;
+	List	   *selected = NIL;
+
+	if (roles == NIL)
+		return NIL;
+	by_oid = raft_hash_create("raft_pg differing roles", 16, sizeof(Oid), sizeof(SourceRole),
+							  CurrentMemoryContext);
+	foreach_ptr(const SourceRole, role, roles)
+		* (SourceRole *) hash_search(by_oid, &role->oid, HASH_ENTER, NULL) = *role;
+	search_tables(by_oid);
+	foreach_ptr(SourceRole, role, roles)
+	{
+		if (((SourceRole *) hash_search(by_oid, &role->oid, HASH_FIND, NULL))->is_stored ==
+			is_stored)
+			selected = lappend(selected, role);
+	}
+	hash_destroy(by_oid);
+	return selected;
+}
+
+List *
+raft_snapshot_differing_roles(bool keeps_known)
+{
+	PGresult   *rows = raft_remote_query(RAFT_ROLE_OIDS_SQL);
+	List	   *roles = NIL;
+
+	for (int i = 0; i < PQntuples(rows); i++)
+	{
+		SourceRole *role = palloc0(sizeof(SourceRole));
+
+		role->oid = (Oid) raft_remote_number(rows, i, 0);
+		role->key = raft_remote_value(rows, i, 1);
+		if (raft_role_oid_may_differ(role->oid) && raft_role_oid_differs(role->key, role->oid))
+			roles = lappend(roles, role);
+	}
+	PQclear(rows);
+	return keeps_known ? select_roles(roles, false) : roles;
+}
+
+void
+raft_snapshot_check_role_oids(const List *roles)
+{
+	foreach_ptr(const SourceRole, role, raft_has_version_1_1() ? select_roles(roles, true) : NIL)
+	{
+		/* The Raft snapshot may have dropped the role that was in the way. */
+		if (raft_role_oid_differs(role->key, role->oid) && !raft_oid_names_other_object(role->oid))
+			raft_role_oid_report(role->key, role->oid);
+	}
+}

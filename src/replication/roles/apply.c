@@ -193,6 +193,7 @@ drop_roles(const Applying *applying, const List *records)
 			warn_kept(name, "The members of the Raft group connect as this role.");
 		else if (OidIsValid(role))
 		{
+			raft_role_key_note_drop(raft_role_key(role, NULL));
 			raft_store_disable_role(role);
 			disabled = list_append_unique_oid(disabled, role);
 		}

@@ -12,6 +12,7 @@
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/differences.h"
+#include "replication/roles/role_oids.h"
 #include "server/instance/node_label.h"
 #include "util/catalog_rows.h"
 #include "utils/datum.h"
@@ -71,9 +72,12 @@ find_roles(const RaftSharedRows *rows, RaftRoleChanges *changes)
 		char	   *new_name = row->new == NULL ? NULL : NameStr(RAFT_FORM(pg_authid, row->new)->rolname);
 
 		if (new_name == NULL)
-			changes->records = lappend(changes->records,
-									   raft_record_make(RAFT_RECORD_DROP, name,
-														raft_role_key_before(role, rows->since)));
+		{
+			const char *key = raft_role_key_before(role, rows->since);
+
+			raft_role_key_note_drop(key);
+			changes->records = lappend(changes->records, raft_record_make(RAFT_RECORD_DROP, name, key));
+		}
 		else if (name != NULL && strcmp(name, new_name) != 0)
 			changes->records = lappend(changes->records,
 									   raft_record_make(RAFT_RECORD_RENAME, name, new_name));

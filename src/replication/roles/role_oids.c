@@ -13,10 +13,12 @@
 #include "replication/roles/role_oids.h"
 
 #include "catalog/pg_largeobject.h"
+#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "replication/roles/records.h"
+#include "server/instance/node_label.h"
 #include "server/net/ask.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
@@ -25,15 +27,19 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#define ASKED_ROLES	1024
+#define ASKED_ROLES		1024
+#define DROPPED_WORDS	1024
 
-/*
- * The roles about which the leader has asked, in a direct-mapped array.  Without it, each new session
- * would wait for a member that is silent.
- */
 struct RaftRoleOids
 {
+	/*
+	 * The roles about which the leader has asked, in a direct-mapped array.  Without it, each new
+	 * session would wait for a member that is silent.
+	 */
 	pg_atomic_uint32 asked[ASKED_ROLES];
+
+	/* In the group that governs the roles: a bit for the hash of each dropped role's key. */
+	pg_atomic_uint32 dropped[DROPPED_WORDS];
 };
 
 /* The roles whose OIDs the current transaction stores, in TopTransactionContext. */
@@ -47,6 +53,8 @@ shmem_init(void *memory)
 
 	for (int i = 0; i < ASKED_ROLES; i++)
 		pg_atomic_init_u32(&oids->asked[i], InvalidOid);
+	for (int i = 0; i < DROPPED_WORDS; i++)
+		pg_atomic_init_u32(&oids->dropped[i], 0);
 }
 
 /* Empties it for another database. */
@@ -84,6 +92,38 @@ is_exempt(Oid role)
 	const char *name = raft_own_member_role();
 
 	return name != NULL && get_role_oid(name, true) == role;
+}
+
+/* --- dropped roles --- */
+
+/* Returns the word of RaftRoleOids.dropped for a key, and its mask in *bit; NULL without that group. */
+static pg_atomic_uint32 *
+dropped_word(const char *key, uint32 *bit)
+{
+	RaftGroup  *group = raft_group_find(raft_roles_database());
+	uint32		hash = string_hash(key, NAMEDATALEN);
+
+	*bit = 1U << hash % 32;
+	return group == NULL ? NULL : &group->role_oids->dropped[hash / 32 % DROPPED_WORDS];
+}
+
+void
+raft_role_key_note_drop(const char *key)
+{
+	uint32		bit;
+	pg_atomic_uint32 *word = dropped_word(key, &bit);
+
+	if (word != NULL)
+		(void) pg_atomic_fetch_or_u32(word, bit);
+}
+
+bool
+raft_role_key_was_dropped(const char *key)
+{
+	uint32		bit;
+	pg_atomic_uint32 *word = dropped_word(key, &bit);
+
+	return word != NULL && (pg_atomic_read_u32(word) & bit) != 0;
 }
 
 /* --- the leader --- */
@@ -185,6 +225,8 @@ raft_role_oid_report(const char *key, Oid oid)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("a column of type oid has a role's OID that differs on this server"),
 			 errdetail("OID %u names role \"%s\" in the Raft group, but not here.", oid, key),
+			 oid == BOOTSTRAP_SUPERUSERID ?
+			 errhint("Replace this server by one that was made with initdb --username=%s.", key) :
 			 errhint("Drop role \"%s\" on this server if it has yet to join, or else replace the server by an empty one.",
 					 GetUserNameFromId(OidIsValid(role) ? role : oid, false))));
 }

@@ -27,6 +27,14 @@ extern const RaftGroupPart raft_role_oids_part;
 /* Returns true if this may be a role's OID that is not the same on all servers. */
 #define raft_role_oid_may_differ(oid)	((oid) >= FirstNormalObjectId || (oid) == BOOTSTRAP_SUPERUSERID)
 
+/*
+ * These record and tell that this server has dropped a role with this key since it has started.  The
+ * answer can be a false positive.  A follower may still have that role for another database's sake,
+ * and would take a new role with the same key for it, with the old OID.
+ */
+extern void raft_role_key_note_drop(const char *key);
+extern bool raft_role_key_was_dropped(const char *key);
+
 /* Takes note of the roles among these values of type oid, which the current transaction stores. */
 extern void raft_role_oids_note(const List *oids);
 

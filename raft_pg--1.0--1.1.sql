@@ -27,6 +27,9 @@ COMMENT ON COLUMN raft.applied.roles_index
     IS 'no later entry that is applied has changed the roles; 0 or null if that is unknown';
 COMMENT ON COLUMN raft.applied.xmin_valid_from
     IS 'a comparison of xmin with a lower transaction id can miss rows on this node';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.phase
+    IS 'connecting, using up transaction ids, waiting for the source, defining tables, copying rows, '
+       'building indexes or installing; known to the receiving node only, like the figures that follow';
 ALTER TABLE raft.peers ADD COLUMN architecture bigint;
 COMMENT ON COLUMN raft.peers.architecture
     IS 'a hash of the name of its processor architecture; 0 or null if that is unknown';

@@ -25,6 +25,7 @@
 #include "catalog/pg_type.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
+#include "postmaster/autovacuum.h"
 #include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
@@ -551,9 +552,10 @@ raft_xids_are_exhausted(void)
 
 /*
  * raft_consume_xids() does not let the oldest xid of the server get older than this, which is below
- * the default of vacuum_failsafe_age.
+ * the default of vacuum_failsafe_age.  But it must get old enough for autovacuum to freeze it, and
+ * autovacuum_freeze_max_age can be 2 billion.  PostgreSQL warns from 2.107 billion on.
  */
-#define MAX_XID_AGE		1500000000
+#define MAX_XID_AGE		((uint32) Max(1500000000, autovacuum_freeze_max_age + 100000000))
 
 /*
  * Uses up xids until the server's next xid is at least "target".  Returns false, and does nothing,

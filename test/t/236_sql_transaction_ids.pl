@@ -265,6 +265,7 @@ is( as_clerk(
 $cluster->catch_up;
 like(as_clerk('c', 'SELECT xmin FROM outbox'),
 	qr/^55000 /, 'a follower that cannot follow the ids refuses to show xmin');
+ok($cluster->node('c')->log_contains('could not catch up with the transaction ids'), 'it warns');
 lead_on('c');
 is_beyond('transaction ids continue on a follower after 2^31 transactions of the leader');
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),

@@ -422,7 +422,7 @@ begin_reading(RaftIndex first)
 		id = raft_xid_segment_id(&segment);
 	raft_session_commit();
 	MemoryContextSwitchTo(context);
-	(void) raft_xids_reach(id);
+	(void) raft_xids_reach(id, true);
 }
 
 /*

@@ -52,7 +52,7 @@ raft_batch_reach_xids(const RaftBatch *batch)
 			next = Max(next, raft_xids_decode(&segment));
 	}
 	raft_xids_follow(next);
-	(void) raft_xids_reach(highest);
+	(void) raft_xids_reach(highest, true);
 }
 
 void

@@ -26,6 +26,7 @@
 #include "replication/builtins/builtin_functions.h"
 #include "replication/builtins/xid_segment.h"
 #include "server/group/workers.h"
+#include "server/instance/node_label.h"
 #include "server/proposal/propose.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
@@ -325,18 +326,25 @@ raft_xids_decode(const RaftSegment *segment)
 }
 
 /*
- * Returns how many xids a server with the next id "next" must use up, so that its rows' xmin is not
- * before the higher "id".  Loaders compare these 32 bits as numbers, or by age().  Just after
- * wraparound only the latter holds, as on any server.
+ * Returns how many xids a server with the next visible id "next" must use up, so that its rows' xmin
+ * is not before "id".  Loaders compare these 32 bits as numbers, or by age().  Just after wraparound
+ * only the latter holds, as on any server.
  */
 static uint32
-xids_missing(uint64 next, uint64 id)
+xids_missing(uint64 next, uint64 id, bool is_recent)
 {
 	uint32		ahead = (uint32) (next - id);
+	uint32		behind = (uint32) (id - next);
 
+	/*
+	 * A server can be epochs ahead, and still behind in these bits.  It looks the same if the
+	 * database has been idle for billions of transactions since the id.
+	 */
+	if (next >= id)
+		return ahead > PG_INT32_MAX && (is_recent || behind <= CATCH_UP_STEP) ? behind : 0;
 	if (ahead <= CATCH_UP_STEP || (ahead <= PG_INT32_MAX && (uint32) next >= (uint32) id))
 		return 0;
-	return (uint32) (id - next);
+	return behind;
 }
 
 /* Returns true if the disks have room for the files of one CATCH_UP_STEP. */
@@ -371,24 +379,20 @@ add_epochs(RaftGroup *group, uint64 id)
 		advance(&group->xids->epochs, (id - next + PG_UINT32_MAX) >> 32);
 }
 
-bool
-raft_xids_reach(uint64 id)
+/* Does the work of raft_xids_reach(), except for its warning. */
+static bool
+catch_up(RaftGroup *group, uint64 id, bool is_recent)
 {
-	RaftGroup  *group = raft_group_require();
-
 	for (int step = 0;; step++)
 	{
 		uint64		next = next_visible_id(0);
-		uint32		missing;
-
-		if (next + (raft_xids_epochs(group) << 32) >= id)
-			return true;
 
 		/*
 		 * We never go beyond the id, so that two servers that follow each other in different
 		 * groups do not drive each other's counters up.
 		 */
-		missing = xids_missing(next, id);
+		uint32		missing = xids_missing(next + (raft_xids_epochs(group) << 32), id, is_recent);
+
 		if (!raft_exceeds(missing, CATCH_UP_STEP))
 		{
 			if (missing > 0 && !consume_up_to(next + missing))
@@ -396,6 +400,10 @@ raft_xids_reach(uint64 id)
 			add_epochs(group, id);
 			return true;
 		}
+
+		/* All clients would have to wait for a leader. */
+		if (group->node_id != 0 && raft_group_leader(group) == group->node_id)
+			return false;
 		if (!has_room_for_step() || !consume_up_to(next + CATCH_UP_STEP))
 			return false;
 		if (step == 0)
@@ -405,13 +413,67 @@ raft_xids_reach(uint64 id)
 	}
 }
 
+bool
+raft_xids_reach(uint64 id, bool is_recent)
+{
+	static bool has_warned = false;
+
+	if (id == 0)
+		return true;
+	if (catch_up(raft_group_require(), id, is_recent))
+	{
+		has_warned = false;
+		return true;
+	}
+	if (!has_warned)
+		ereport(WARNING,
+				(errmsg("could not catch up with the transaction ids of the Raft group"),
+				 errdetail("This server is too close to wraparound, its disk is nearly full, or it has had to lead first.  This node will refuse to read xmin."),
+				 errhint("End old transactions, run VACUUM in all databases, and free disk space.  Then call raft_repair() on this node.")));
+	has_warned = true;
+	return false;
+}
+
+bool
+raft_xids_are_near(uint64 id)
+{
+	return xids_missing(next_visible_id(raft_xids_epochs(raft_group_require())), id, false) <=
+		CATCH_UP_STEP;
+}
+
+/* Returns raft.applied.next_xid, and takes over that row's epochs.  Call this outside a transaction. */
+static uint64
+read_next_xid(RaftGroup *group)
+{
+	MemoryContext context = CurrentMemoryContext;
+	RaftApplied applied;
+
+	StartTransactionCommand();
+	raft_applied_read(&applied);
+	advance(&group->xids->epochs, applied.xid_epochs);
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	return applied.next_xid;
+}
+
+void
+raft_xids_resume(RaftGroup *group)
+{
+	uint64		next = read_next_xid(group);
+
+	if (!raft_xids_are_near(next))
+		(void) raft_xids_reach(next, false);
+}
+
 void
 raft_xids_follow(uint64 next)
 {
-	if (raft_crosses(RAFT_XID_FOLLOW_DISTANCE,
-					 next >= next_visible_id(raft_xids_epochs(raft_group_require())) +
-					 raft_threshold(RAFT_XID_FOLLOW_DISTANCE)))
-		(void) raft_xids_reach(next);
+	uint64		own = next_visible_id(raft_xids_epochs(raft_group_require()));
+
+	if (next != 0 &&
+		raft_crosses(RAFT_XID_FOLLOW_DISTANCE,
+					 raft_xid_precedes(own + raft_threshold(RAFT_XID_FOLLOW_DISTANCE) - 1, next)))
+		(void) raft_xids_reach(next, true);
 }
 
 /*
@@ -420,23 +482,19 @@ raft_xids_follow(uint64 next)
 static void
 pass_earlier_leaders(RaftGroup *group)
 {
+	uint64		next = read_next_xid(group);
+	uint64		target = next == 0 ? 0 : next + ELECTION_GAP;
+	bool		has_reached = raft_xids_reach(target, false);
+	RaftGroup  *main_group;
 	RaftApplied applied;
-	uint64		target;
-	bool		has_reached;
 
-	StartTransactionCommand();
-	raft_applied_read(&applied);
-	CommitTransactionCommand();
-	advance(&group->xids->epochs, applied.xid_epochs);
-	target = applied.next_xid == 0 ? 0 : applied.next_xid + ELECTION_GAP;
-	has_reached = raft_xids_reach(target);
 	add_epochs(group, target);
-	if (has_reached && applied.xid_epochs == raft_xids_epochs(group))
-		return;
-
 	StartTransactionCommand();
 	raft_applied_read(&applied);
-	applied.xid_epochs = raft_xids_epochs(group);
+
+	/* As on one server, a new database continues with the ids of the others. */
+	if (applied.next_xid == 0 && (main_group = raft_group_find(raft_roles_database())) != NULL)
+		advance(&group->xids->epochs, raft_xids_epochs(main_group));
 	if (!has_reached)
 	{
 		/* The lower 32 bits of the ids, which a loader compares with xmin, are going back. */
@@ -446,7 +504,11 @@ pass_earlier_leaders(RaftGroup *group)
 						(uint32) (applied.xmin_valid_from >> 32)),
 				 errdetail("This server cannot use up enough ids to reach those of the previous leader.")));
 	}
-	raft_applied_store(applied.index, &applied);
+	if (!has_reached || applied.xid_epochs < raft_xids_epochs(group))
+	{
+		applied.xid_epochs = raft_xids_epochs(group);
+		raft_applied_store(applied.index, &applied);
+	}
 	CommitTransactionCommand();
 }
 

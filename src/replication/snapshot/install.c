@@ -502,7 +502,9 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_assert(!group->is_witness);
 	raft_twophase_hooks->before_install(group);
 	next_xid = raft_source_next_xid(&seen.horizon);
-	must_reach = seen.horizon != 0;
+
+	/* The source's last entry may be billions of transactions old, and no goal for a long way. */
+	must_reach = seen.horizon != 0 && raft_xids_are_near(next_xid);
 
 	/*
 	 * Our rows need an xmin of at least their transactions' ids on the leader.  But we must choose
@@ -511,7 +513,12 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	 */
 	for (uint64 margin = XID_MARGIN;; margin *= 2)
 	{
-		bool		has_reached = !must_reach || raft_xids_reach(next_xid + margin);
+		bool		has_reached;
+
+		/* Only a second attempt knows the source's counter, and not just its last entry. */
+		raft_progress_set_phase(RAFT_SNAPSHOT_ADVANCING);
+		has_reached = !must_reach || raft_xids_reach(next_xid + margin, margin > XID_MARGIN);
+		raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
 
 		StartTransactionCommand();
 		PushActiveSnapshot(GetTransactionSnapshot());
@@ -530,7 +537,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 
 		/* Without a horizon, as in a new group, only a great distance is worth another attempt. */
 		if (!has_reached ||
-			raft_xids_own_id(group) + (seen.horizon != 0 ? 0 : XID_MARGIN) >= next_xid)
+			!raft_xid_precedes(raft_xids_own_id(group) + (seen.horizon != 0 ? 0 : XID_MARGIN), next_xid))
 			break;
 		must_reach = true;
 		raft_source_release();

@@ -213,6 +213,8 @@ raft_snapshot_phase_name(RaftSnapshotPhase phase)
 	{
 		case RAFT_SNAPSHOT_CONNECTING:
 			return "connecting";
+		case RAFT_SNAPSHOT_ADVANCING:
+			return "using up transaction ids";
 		case RAFT_SNAPSHOT_WAITING:
 			return "waiting for the source";
 		case RAFT_SNAPSHOT_DEFINING:

@@ -42,6 +42,7 @@ typedef struct RaftSnapshotRequest
 typedef enum RaftSnapshotPhase
 {
 	RAFT_SNAPSHOT_CONNECTING,	/* connecting to the source */
+	RAFT_SNAPSHOT_ADVANCING,	/* using up transaction ids, to catch up with the source's */
 	RAFT_SNAPSHOT_WAITING,		/* waiting for local locks, and until the source has applied the
 								 * entries that the Raft snapshot must include */
 	RAFT_SNAPSHOT_DEFINING,		/* copying the rows of the catalogs */

@@ -177,11 +177,14 @@ xmin_valid_from(const RaftApplied *applied, const Datum *values, const bool *nul
 {
 	uint64		id = U64FromFullTransactionId(GetTopFullTransactionId()) +
 		(DatumGetUInt64(values[APPLIED_XID_EPOCHS]) << 32);
+	bool		has_all_rows = applied->seen != NULL && applied->seen->has_all_rows;
+	uint64		recent = applied->seen == NULL || has_all_rows ? 0 : applied->seen->horizon;
 
 	/* This transaction's rows get a lower xmin than they had on the leader. */
-	if (raft_xid_is_behind(id, added_number(values, nulls, APPLIED_XID_HORIZON)))
+	if (raft_xid_is_behind(id, added_number(values, nulls, APPLIED_XID_HORIZON)) ||
+		(recent != 0 && raft_xid_precedes(id + RAFT_XID_FOLLOW_DISTANCE, recent)))
 		return DatumGetUInt64(values[APPLIED_NEXT_XID]);
-	if (applied->seen != NULL && applied->seen->has_all_rows)
+	if (has_all_rows)
 		return 0;
 	return Max(applied->xmin_valid_from, added_number(values, nulls, APPLIED_XMIN_VALID_FROM));
 }

@@ -77,6 +77,13 @@ extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
  */
 #define RAFT_XID_FOLLOW_DISTANCE	4096
 
+/* Returns true if a 64-bit id is before a recent one, or if its lower bits are, which xmin has. */
+static inline bool
+raft_xid_precedes(uint64 id, uint64 recent)
+{
+	return id < recent || (int32) (id - recent) < 0;
+}
+
 /* Returns true if a node that gives out this id has not been able to follow the leader to a horizon. */
 static inline bool
 raft_xid_is_behind(uint64 id, uint64 horizon)

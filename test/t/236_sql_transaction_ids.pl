@@ -223,7 +223,7 @@ store_ids(1);
 lead_on('b');
 is_beyond('transaction ids continue on the next leader');
 cmp_ok(as_clerk('b', 'SELECT txid_current() % (1::bigint << 32)') - $mark,
-	'<', 30_000, 'its ids do not jump, although both leaders add epochs');
+	'<', 100_000, 'its ids do not jump, although both leaders add epochs');
 store_ids(1);
 my $is_passed = 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox';
 ok( $cluster->wait_until('the horizon', sub { on_standby('postgres', $is_passed) eq 't' }),

@@ -322,8 +322,10 @@ is(error_of(q{INSERT INTO by_growing VALUES ('(1,alice)')}),
 run('DROP TABLE by_growing', q{CREATE TABLE converted AS SELECT 'alice'::regrole AS who});
 is(error_of('ALTER TABLE converted ALTER who TYPE oid'),
 	'0A000', "a conversion must not expose each node's own OID of a role");
-run('ALTER TABLE converted ALTER who TYPE oid USING who::int8');
-same("a conversion that rewrites the table gives the leader's OID of a role", 'TABLE converted');
+my $rewrite = 'ALTER TABLE converted ALTER who TYPE oid USING who::int8';
+is(error_of($rewrite), '55000', 'nor may a rewrite store an OID that differs between the nodes');
+run(q{UPDATE converted SET who = 'pg_monitor'}, $rewrite);
+same("a conversion that rewrites the table keeps an OID that all nodes have", 'TABLE converted');
 
 my $node = $cluster->node($leader);
 $node->safe_psql('template1', "CREATE DATABASE older");

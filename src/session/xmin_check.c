@@ -6,7 +6,8 @@
  * An incremental loader remembers a transaction id, and next time takes the rows whose xmin is not
  * older.  That needs a node which has always been able to follow the leaders' xid counters
  * (replication/builtins/README.md).  On any other node we refuse each use of xmin, since the client
- * may do the comparison.  Nor can we see how old its id is, so it must say that in raft_pg.xmin_from.
+ * may do the comparison.  Nor can we see how old its id is, so it must say that in
+ * raft_pg.xmin_from.
  *
  *-------------------------------------------------------------------------
  */

@@ -11,8 +11,8 @@
 #include "raft_pg.h"
 
 /*
- * Raises ERROR 55000 if a query uses the xmin of this table, and this node has rows whose xmin is lower
- * than their transaction's id, unless raft_pg.xmin_from is beyond those ids.
+ * Raises ERROR 55000 if a query uses the xmin of this table, and this node has rows whose xmin is
+ * lower than their transaction's id, unless raft_pg.xmin_from is beyond those ids.
  */
 extern void raft_check_xmin_read(const RaftPermissions *wanted);
 

@@ -179,13 +179,16 @@ $cluster->becomes(['d'],
 # Returns the number of rows whose xmin is before their transaction's id, as a client would find out.
 sub missed_rows
 {
-	my $result = $cluster->client($_[0], user => 'clerk')->query('SELECT xmin, xact::xid FROM outbox');
+	my ($name) = @_;
+	my $result =
+	  $cluster->client($name, user => 'clerk')->query('SELECT xmin, xact::xid FROM outbox');
 
 	return $result->{error}{M} // scalar grep { $_->[0] < $_->[1] } @{ $result->{rows} };
 }
 
 $cluster->catch_up;
-is(missed_rows('c'), 0, 'no xmin is too low on a follower that was epochs and millions of ids behind');
+is(missed_rows('c'), 0,
+	'no xmin is too low on a follower that was epochs and millions of ids behind');
 is(missed_rows('d'), 0, 'no xmin is too low on a new server');
 
 my $planned = $cluster->client('d', user => 'clerk');
@@ -195,7 +198,8 @@ as_clerk('a', q{INSERT INTO outbox (body) VALUES (NULL)});
 lead_on('d');
 is_beyond(
 	'transaction ids continue on a node that has only a snapshot, and is several epochs behind');
-is(as_clerk('d', "SELECT count(*) FROM outbox WHERE xact::xid::text::bigint > $mark AND $_"), 1, "as the leader, it finds the new row by $_")
+is(as_clerk('d', "SELECT count(*) FROM outbox WHERE xact::xid::text::bigint > $mark AND $_"),
+	1, "as the leader, it finds the new row by $_")
   foreach "xmin::text::bigint >= $mark", "age(xmin) <= age('$mark'::xid)";
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0],
 	'>', 3 << 32, 'a plan from before a failover sees the higher transaction ids');
@@ -271,14 +275,16 @@ is_beyond('transaction ids continue on a follower after 2^31 transactions of the
 cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
 	'<', 1_531_000_000, 'added epochs bring no server closer to wraparound');
 
-$cluster->execute('c', 'CREATE VIEW versions AS SELECT xmin AS x FROM outbox; GRANT ALL ON versions TO clerk');
+$cluster->execute('c',
+	'CREATE VIEW versions AS SELECT xmin AS x FROM outbox; GRANT ALL ON versions TO clerk');
 like(as_clerk('c', $_), qr/^55000 /, "as the leader, it refuses $_")
   foreach 'SELECT xmin FROM outbox', 'TABLE versions', 'COPY (SELECT xmin FROM outbox) TO STDOUT',
   "SELECT count(*) FROM outbox WHERE age(xmin) <= age('$mark'::xid)",
   'UPDATE outbox SET body = body RETURNING xmin';
 is(as_clerk('c', 'SELECT count(xmin) > 0 FROM pg_class'), 't', 'it shows the xmin of catalogs');
 my $loader = 'SELECT count(*) > 0 FROM outbox WHERE xmin::text::bigint >= 0';
-my ($remedy) = $cluster->client('c', user => 'clerk')->query($loader)->{error}{H} =~ /(ALTER ROLE .*)\.$/;
+my ($remedy) =
+  $cluster->client('c', user => 'clerk')->query($loader)->{error}{H} =~ /(ALTER ROLE .*)\.$/;
 is(as_clerk('c', $remedy) // as_clerk('c', $loader), 't', 'a loader that has begun anew goes on');
 
 $cluster->execute('c', q{SELECT raft_remove_node('a')});

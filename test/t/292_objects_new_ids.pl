@@ -68,7 +68,8 @@ run('postgres', 'CREATE DATABASE fresh TEMPLATE template0');
 $cluster->settle;
 run('fresh', 'CREATE TABLE orders (id xid8 DEFAULT pg_current_xact_id())');
 cmp_ok(answer($leader, 'fresh', 'SELECT pg_current_xact_id()'),
-	'>', answer($leader, 'postgres', 'TABLE seen'), 'a new database continues with the ids of the others');
+	'>', answer($leader, 'postgres', 'TABLE seen'),
+	'a new database continues with the ids of the others');
 
 # --- a follower that is epochs ahead ---
 

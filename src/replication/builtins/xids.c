@@ -8,8 +8,8 @@
  * beyond the ids in both results, and the applier keeps the highest such id in raft.applied.
  *
  * Followers keep up with that id in two ways.  They use up xids, until the lower 32 bits of their
- * counter are the leader's: a row's xmin has only those.  For the rest of the distance, they add whole
- * epochs to the ids that SQL sees in this database (session/transaction_ids.c).
+ * counter are the leader's: a row's xmin has only those.  For the rest of the distance, they add
+ * whole epochs to the ids that SQL sees in this database (session/transaction_ids.c).
  *
  * A "visible id" is an id as SQL sees it: the server's full xid plus these added epochs.
  *
@@ -37,8 +37,8 @@
 #include "utils/snapmgr.h"
 
 /*
- * The most xids that we use up between two checkpoints.  That takes about a second, and writes 64 MB
- * each of WAL and of pg_subtrans.
+ * The most xids that we use up between two checkpoints.  That takes about a second, and writes 64
+ * MB each of WAL and of pg_subtrans.
  */
 #define CATCH_UP_STEP		(1 << 24)
 
@@ -326,9 +326,9 @@ raft_xids_decode(const RaftSegment *segment)
 }
 
 /*
- * Returns how many xids a server with the next visible id "next" must use up, so that its rows' xmin
- * is not before "id".  Loaders compare these 32 bits as numbers, or by age().  Just after wraparound
- * only the latter holds, as on any server.
+ * Returns how many xids a server with the next visible id "next" must use up, so that its rows'
+ * xmin is not before "id".  Loaders compare these 32 bits as numbers, or by age().  Just after
+ * wraparound only the latter holds, as on any server.
  */
 static uint32
 xids_missing(uint64 next, uint64 id, bool is_recent)
@@ -408,8 +408,11 @@ catch_up(RaftGroup *group, uint64 id, bool is_recent)
 			return false;
 		if (step == 0)
 			ereport(LOG,
-					(errmsg("using up %u transaction ids to catch up with the Raft group", missing)));
-		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE | CHECKPOINT_WAIT);	/* frees the files */
+					(errmsg("using up %u transaction ids to catch up with the Raft group",
+							missing)));
+
+		/* Free the step's WAL and pg_subtrans. */
+		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE | CHECKPOINT_WAIT);
 	}
 }
 
@@ -441,7 +444,10 @@ raft_xids_are_near(uint64 id)
 		CATCH_UP_STEP;
 }
 
-/* Returns raft.applied.next_xid, and takes over that row's epochs.  Call this outside a transaction. */
+/*
+ * Returns raft.applied.next_xid, and takes over that row's epochs.  Call this outside a
+ * transaction.
+ */
 static uint64
 read_next_xid(RaftGroup *group)
 {

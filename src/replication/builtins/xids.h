@@ -90,10 +90,11 @@ extern bool raft_xids_are_out_of_reach(const RaftApplied *applied);
 extern bool raft_xids_leads_with_valid_xmin(RaftGroup *group);
 
 /*
- * Uses up xids and adds epochs, so that this server's next transaction has at least this visible id.
- * That takes a minute or two for each billion xids, of which there can be four.  Returns false if it has to
- * stop, because wraparound comes too close, a disk is nearly full, or the node leads.  Call this outside a transaction.
- * "is_recent" says that the id is not billions of transactions old.  0 stands for no id.
+ * Uses up xids and adds epochs, so that this server's next transaction has at least this visible
+ * id.  That takes a minute or two for each billion xids, of which there can be four.  Returns false
+ * if it has to stop, because wraparound comes too close, a disk is nearly full, or the node leads.
+ * Call this outside a transaction.  "is_recent" says that the id is not billions of transactions
+ * old.  0 stands for no id.
  */
 extern bool raft_xids_reach(uint64 id, bool is_recent);
 
@@ -101,14 +102,15 @@ extern bool raft_xids_reach(uint64 id, bool is_recent);
 extern bool raft_xids_are_near(uint64 id);
 
 /*
- * Catches up with the ids of the applied entries, if this node has fallen far behind them, as version 1.0
- * could.  The applier calls this outside a transaction when it starts, since no further entry may come.
+ * Catches up with the ids of the applied entries, if this node has fallen far behind them, as
+ * version 1.0 could.  The applier calls this outside a transaction when it starts, since no further
+ * entry may come.
  */
 extern void raft_xids_resume(RaftGroup *group);
 
 /*
- * Calls raft_xids_reach() for the leader's next id, from an entry that does not name its own ids, unless this
- * server is less than RAFT_XID_FOLLOW_DISTANCE behind.
+ * Calls raft_xids_reach() for the leader's next id, from an entry that does not name its own ids,
+ * unless this server is less than RAFT_XID_FOLLOW_DISTANCE behind.
  */
 extern void raft_xids_follow(uint64 next);
 

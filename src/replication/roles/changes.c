@@ -76,7 +76,8 @@ find_roles(const RaftSharedRows *rows, RaftRoleChanges *changes)
 			const char *key = raft_role_key_before(role, rows->since);
 
 			raft_role_key_note_drop(key);
-			changes->records = lappend(changes->records, raft_record_make(RAFT_RECORD_DROP, name, key));
+			changes->records = lappend(changes->records,
+									   raft_record_make(RAFT_RECORD_DROP, name, key));
 		}
 		else if (name != NULL && strcmp(name, new_name) != 0)
 			changes->records = lappend(changes->records,

@@ -4,9 +4,9 @@
  *	  Makes sure that a role's OID in a column of type oid names that role on every node.
  *
  * A role normally has the same OID on all servers, but not on one that had it before joining.  We
- * translate regrole, but must not change a mere number.  So we refuse a value that is the OID of such a
- * role.  The leader asks the other members before it commits.  A member that did not answer checks the
- * entry, or the rows of a Raft snapshot (snapshot/role_oids.c), and stops.
+ * translate regrole, but must not change a mere number.  So we refuse a value that is the OID of
+ * such a role.  The leader asks the other members before it commits.  A member that did not answer
+ * checks the entry, or the rows of a Raft snapshot (snapshot/role_oids.c), and stops.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,6 +30,7 @@
 #define ASKED_ROLES		1024
 #define DROPPED_WORDS	1024
 
+/* This module's part of a group's shared memory. */
 struct RaftRoleOids
 {
 	/*
@@ -83,8 +84,8 @@ raft_oid_names_other_object(Oid oid)
 }
 
 /*
- * Returns true for the members' role.  Each server must have it before it joins, and refusing it would
- * break all tools that keep a history of pg_stat_activity.
+ * Returns true for the members' role.  Each server must have it before it joins, and refusing it
+ * would break all tools that keep a history of pg_stat_activity.
  */
 static bool
 is_exempt(Oid role)
@@ -96,7 +97,10 @@ is_exempt(Oid role)
 
 /* --- dropped roles --- */
 
-/* Returns the word of RaftRoleOids.dropped for a key, and its mask in *bit; NULL without that group. */
+/*
+ * Returns the word of RaftRoleOids.dropped for a key, and its mask in *bit; NULL without that
+ * group.
+ */
 static pg_atomic_uint32 *
 dropped_word(const char *key, uint32 *bit)
 {

@@ -25,12 +25,13 @@
 extern const RaftGroupPart raft_role_oids_part;
 
 /* Returns true if this may be a role's OID that is not the same on all servers. */
-#define raft_role_oid_may_differ(oid)	((oid) >= FirstNormalObjectId || (oid) == BOOTSTRAP_SUPERUSERID)
+#define raft_role_oid_may_differ(oid) \
+	((oid) >= FirstNormalObjectId || (oid) == BOOTSTRAP_SUPERUSERID)
 
 /*
- * These record and tell that this server has dropped a role with this key since it has started.  The
- * answer can be a false positive.  A follower may still have that role for another database's sake,
- * and would take a new role with the same key for it, with the old OID.
+ * These record and tell that this server has dropped a role with this key since it has started.
+ * The answer can be a false positive.  A follower may still have that role for another database's
+ * sake, and would take a new role with the same key for it, with the old OID.
  */
 extern void raft_role_key_note_drop(const char *key);
 extern bool raft_role_key_was_dropped(const char *key);
@@ -39,18 +40,26 @@ extern bool raft_role_key_was_dropped(const char *key);
 extern void raft_role_oids_note(const List *oids);
 
 /*
- * Returns records of these roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a running
- * member has other OIDs.
+ * Returns records of these roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a
+ * running member has other OIDs.
  */
 extern List *raft_role_oids_describe(void);
 
-/* Raises ERROR 55000 if this server contradicts one of these records of kind RAFT_RECORD_ROLE_OID. */
+/*
+ * Raises ERROR 55000 if this server contradicts one of these records of kind RAFT_RECORD_ROLE_OID.
+ */
 extern void raft_role_oids_check(const List *records);
 
-/* Returns true if this server has another OID for the role with this key, or another role with the OID. */
+/*
+ * Returns true if this server has another OID for the role with this key, or another role with the
+ * OID.
+ */
 extern bool raft_role_oid_differs(const char *key, Oid oid);
 
-/* Returns true if a value of type oid may well mean something else than a role, such as a large object. */
+/*
+ * Returns true if a value of type oid may well mean something else than a role, such as a large
+ * object.
+ */
 extern bool raft_oid_names_other_object(Oid oid);
 
 /* Raises ERROR 55000, because a table has this OID of a role, and raft_role_oid_differs(). */

@@ -537,7 +537,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 
 		/* Without a horizon, as in a new group, only a great distance is worth another attempt. */
 		if (!has_reached ||
-			!raft_xid_precedes(raft_xids_own_id(group) + (seen.horizon != 0 ? 0 : XID_MARGIN), next_xid))
+			!raft_xid_precedes(raft_xids_own_id(group) + (seen.horizon != 0 ? 0 : XID_MARGIN),
+							   next_xid))
 			break;
 		must_reach = true;
 		raft_source_release();

@@ -3,7 +3,8 @@
  * role_oids.c
  *	  Refuses a Raft snapshot whose columns of type oid would name other roles on this server.
  *
- * See roles/role_oids.c.  Most servers have the source's OIDs for all roles, and read no table for this.
+ * See roles/role_oids.c.  Most servers have the source's OIDs for all roles, and read no table for
+ * this.
  *
  *-------------------------------------------------------------------------
  */

@@ -268,7 +268,8 @@ put_field(const RaftWriter *writer, const RaftCodec *codec, Datum value)
 
 	begin_image(&field, 0);
 	raft_put_number(&field, codec->type);
-	raft_put_part(&(RaftWriter) {&field, writer->purpose, writer->is_constant, writer->oids}, codec, value);
+	raft_put_part(&(RaftWriter) {&field, writer->purpose, writer->is_constant, writer->oids},
+				  codec, value);
 	raft_put_counted(writer->out, RAFT_MARK_VALUE + field.len, field.data, field.len);
 	pfree(field.data);
 }

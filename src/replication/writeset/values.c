@@ -349,7 +349,8 @@ raft_value_oids(const RaftCodec *codec, Datum value)
 	List	   *oids = NIL;
 
 	if (codec->has_oids)
-		raft_put_part(&(RaftWriter) {makeStringInfo(), RAFT_FOR_COMPARING, false, &oids}, codec, value);
+		raft_put_part(&(RaftWriter) {makeStringInfo(), RAFT_FOR_COMPARING, false, &oids},
+					  codec, value);
 	return oids;
 }
 

@@ -84,7 +84,10 @@ raft_xid_precedes(uint64 id, uint64 recent)
 	return id < recent || (int32) (id - recent) < 0;
 }
 
-/* Returns true if a node that gives out this id has not been able to follow the leader to a horizon. */
+/*
+ * Returns true if a node that gives out this id has not been able to follow the leader to a
+ * horizon.
+ */
 static inline bool
 raft_xid_is_behind(uint64 id, uint64 horizon)
 {

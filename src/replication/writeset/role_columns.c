@@ -16,7 +16,7 @@
 #include "access/transam.h"
 #include "catalog/pg_attribute.h"
 #include "miscadmin.h"
-#include "server/instance/node_label.h"
+#include "server/group/shared.h"
 #include "util/catalog_rows.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -74,15 +74,17 @@ raft_role_columns_note(Oid table, const RaftCodec *codec)
 bool
 raft_role_columns_may_exist(void)
 {
-	foreach_oid(database, raft_replicated_databases())
+	foreach_group(group)
 	{
-		RaftGroup  *group = raft_group_find_unlocked(database);
-
-		if (group == NULL || !raft_group_knows_role_columns(group))
+		if (group->state == RAFT_GROUP_FREE)
+			continue;
+		if (!raft_group_knows_role_columns(group))
 			return true;
 		pg_read_barrier();
 		if (raft_group_has_role_columns(group))
 			return true;
 	}
-	return false;
+
+	/* A stopped node has no group to say so. */
+	return raft_shared->has_stopped_node;
 }

@@ -144,17 +144,15 @@ sub orphan
 {
 	my ($id, $sql) = @_;
 
-	# The WAL writer would flush the entry together with the applier's last commit.
-	my @flushers = map {
-		(   $cluster->process_titled($_, 'raft_pg flusher: app'),
-			$cluster->process_titled($_, 'walwriter'))
-	} $cluster->others($leader);
+	# Stopping the flushers would not do, since any process can flush the entry with its own WAL.
+	my @workers =
+	  map { $cluster->process_titled($_, 'raft_pg node: app') } $cluster->others($leader);
 
-	kill 'STOP', @flushers;
+	kill 'STOP', @workers;
 	my $code =
 	  code($leader, 'shop', "SET raft_pg.wait_timeout = 300; INSERT INTO item VALUES ($id); $sql");
 	my $stays = $listener->errors('SELECT') eq '';
-	kill 'CONT', @flushers;
+	kill 'CONT', @workers;
 	is($code, '08007', "transaction $id has an unknown outcome");
 	ok($stays, "a listener stays while the outcome of transaction $id is unknown");
 	$cluster->wait_for($leader, "SELECT 1 FROM item WHERE id = $id");

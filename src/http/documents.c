@@ -13,8 +13,8 @@
 
 #include "commands/extension.h"
 #include "http/internal.h"
-#include "membership/ask_databases.h"
 #include "membership/remote.h"
+#include "server/net/ask_databases.h"
 #include "status/cluster.h"
 #include "utils/float.h"
 #include "utils/guc.h"

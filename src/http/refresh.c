@@ -4,7 +4,7 @@
  *	  Keeps the results of raft_cluster and raft_check(), and refreshes them while somebody asks.
  *
  * Both need a database and connections to the other servers, so they can take seconds.  The HTTP
- * worker therefore leaves them to a call worker (membership/ask_databases.c), which runs a task of
+ * worker therefore leaves them to a call worker (server/net/ask_databases.c), which runs a task of
  * documents.c in the main database.  At most one runs for each source, however many clients ask,
  * and none runs if nobody does.
  *
@@ -15,8 +15,8 @@
 #include "access/xlog.h"
 #include "http/internal.h"
 #include "mb/pg_wchar.h"
-#include "membership/ask_databases.h"
 #include "server/group/shared.h"
+#include "server/net/ask_databases.h"
 
 /* One run of a call worker. */
 typedef struct Refresh

@@ -9,11 +9,11 @@
 
 #include "catalog/pg_authid.h"
 #include "commands/dbcommands.h"
-#include "membership/ask_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/ask_databases.h"
 #include "status/findings.h"
 #include "utils/lsyscache.h"
 

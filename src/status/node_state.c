@@ -70,6 +70,8 @@ applier_text(RaftGroup *group, RaftHealth health, int *causes)
 			*causes |= RAFT_CAUSE_QUOTES_ROWS;
 		return psprintf("the applier cannot continue: %s", applier.last_error);
 	}
+	if (raft_group_xid_state(group) == RAFT_XIDS_CATCHING_UP)
+		return pstrdup("this server is catching up with the group's transaction ids");
 	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
 		return raft_lock_wait_text(group, &wait);
 	if (health == RAFT_LAGGING || health == RAFT_STUCK)

@@ -5,7 +5,7 @@
  *
  * Shared memory has nearly all of that, so one session can report on any number of databases at almost no
  * cost.  Only a node that is held up, or is building indexes, needs a look into its database's catalogs.  We
- * leave that to a call worker (membership/ask_databases.c).
+ * leave that to a call worker (server/net/ask_databases.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +16,6 @@
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "mb/pg_wchar.h"
-#include "membership/ask_databases.h"
 #include "membership/members.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
@@ -27,6 +26,7 @@
 #include "server/group/health.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
+#include "server/net/ask_databases.h"
 #include "server/net/callers.h"
 #include "server/net/peer.h"
 #include "server/tables/table.h"

@@ -9,12 +9,12 @@
  */
 #include "raft_pg.h"
 
-#include "membership/ask_databases.h"
 #include "membership/remote.h"
 #include "miscadmin.h"
 #include "replication/builtins/xids.h"
 #include "replication/order/order_shmem.h"
 #include "replication/order/twophase_hooks.h"
+#include "server/net/ask_databases.h"
 #include "server/tables/committed_xids.h"
 #include "server/tables/table.h"
 #include "session/transaction_ids.h"

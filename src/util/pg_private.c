@@ -539,21 +539,24 @@ raft_set_last_commit_end(XLogRecPtr end)
 	XactLastCommitEnd = end;
 }
 
-/*
- * Returns true if the next xid has reached xidStopLimit.  Compares as GetNewTransactionId() does,
- * but without XidGenLock, since a stale value will do.
- */
+/* Reads the next xid without XidGenLock, which can be held during I/O.  Its 32 bits cannot tear. */
+TransactionId
+raft_next_xid_unlocked(void)
+{
+	return XidFromFullTransactionId(raft_counters->nextXid);
+}
+
+/* Returns true if the next xid has reached xidStopLimit.  Compares as GetNewTransactionId() does. */
 bool
 raft_xids_are_exhausted(void)
 {
-	return TransactionIdFollowsOrEquals(XidFromFullTransactionId(raft_counters->nextXid),
-										raft_counters->xidStopLimit);
+	return TransactionIdFollowsOrEquals(raft_next_xid_unlocked(), raft_counters->xidStopLimit);
 }
 
 /*
- * raft_consume_xids() does not let the oldest xid of the server get older than this, which is below
- * the default of vacuum_failsafe_age.  But it must get old enough for autovacuum to freeze it, and
- * autovacuum_freeze_max_age can be 2 billion.  PostgreSQL warns from 2.107 billion on.
+ * raft_consume_xids() does not let the oldest xid of the server get older than this.  With default
+ * settings, that is below vacuum_failsafe_age.  But the xid must get old enough for autovacuum to
+ * freeze it, and autovacuum_freeze_max_age can be 2 billion.  PostgreSQL warns from 2.107 billion on.
  */
 #define MAX_XID_AGE		((uint32) Max(1500000000, autovacuum_freeze_max_age + 100000000))
 

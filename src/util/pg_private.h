@@ -194,6 +194,9 @@ extern Snapshot raft_push_snapshot_at(Snapshot snapshot, CommandId command);
  */
 extern void raft_set_last_commit_end(XLogRecPtr end);
 
+/* Returns the server's next xid, or one that it had a moment ago.  Never waits. */
+extern TransactionId raft_next_xid_unlocked(void);
+
 /* Returns true if the server refuses to assign xids, to avoid wraparound.  Never waits. */
 extern bool raft_xids_are_exhausted(void);
 

@@ -104,6 +104,7 @@ publish_links(RaftNode *node)
 	node->links.n = raft_peers_stats(node->peers, node->links.of, RAFT_MAX_MEMBERS);
 	raft_group_set_links(node->group, &node->links);
 	node->links_published = node->now;
+	raft_node_compare_xids(node);
 }
 
 /*

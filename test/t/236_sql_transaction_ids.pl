@@ -8,10 +8,9 @@ use warnings;
 
 use PostgreSQL::Test::Cluster;
 use RaftCluster;
-use RaftPreload;
+use RaftXids qw(skip_on);
 use Test::More;
 
-my $counter = RaftPreload::compile_module('counter');
 my $cluster = RaftCluster->new(
 	nodes          => [qw(a b c)],
 	spares         => ['d'],
@@ -41,16 +40,6 @@ sub elsewhere
 {
 	my ($name, $statement) = @_;
 	return $cluster->node($name)->safe_psql('template1', $statement);
-}
-
-sub skip_on
-{
-	my ($name, $what, $n) = @_;
-
-	elsewhere(
-		$name, "CREATE OR REPLACE FUNCTION skip_$what(int) RETURNS void LANGUAGE c AS '$counter';
-		SELECT skip_$what($n); SELECT pg_current_xact_id(); CHECKPOINT");
-	return;
 }
 
 sub lead_on

@@ -4,24 +4,12 @@ use strict;
 use warnings;
 
 use RaftDatabases;
-use RaftPreload;
+use RaftXids qw(skip_on);
 use Test::More;
 
-my $counter = RaftPreload::compile_module('counter');
 my $cluster = RaftDatabases->new(database => 'postgres');
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
-
-sub skip_epochs
-{
-	my ($name) = @_;
-
-	$cluster->node($name)->safe_psql(
-		'template1', "SET raft_pg.local_writes = on;
-		CREATE OR REPLACE FUNCTION skip_epochs(int) RETURNS void LANGUAGE c AS '$counter';
-		SELECT skip_epochs(2); SELECT pg_current_xact_id(); CHECKPOINT");
-	return;
-}
 
 sub run
 {
@@ -60,7 +48,7 @@ is(answer($follower, 'app', 'SELECT author::regrole FROM note'),
 
 # --- a database that is created on a server whose own counter is epochs behind ---
 
-skip_epochs($leader);
+skip_on($leader, epochs => 2);
 run('postgres', 'CREATE TABLE seen AS SELECT pg_current_xact_id() AS id');
 my $first = $leader;
 $leader = $cluster->lead($third);
@@ -73,7 +61,7 @@ cmp_ok(answer($leader, 'fresh', 'SELECT pg_current_xact_id()'),
 
 # --- a follower that is epochs ahead ---
 
-skip_epochs($first);
+skip_on($first, epochs => 2);
 run('template1',
 	'DO $$ BEGIN FOR i IN 1..30000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$');
 run('fresh', 'INSERT INTO orders DEFAULT VALUES');

@@ -20,9 +20,12 @@
  * Hello:
  *		 0	uint16	protocol version
  *
- * Between frames, the caller may send a keepalive, which the recipient answers with another one.
- * It is a message of one byte, and so shorter than any frame.  The same goes for a message of one uint64, by which
- * the caller says up to which index its log is both durable and committed.
+ * Between frames, the caller may send a keepalive.  It is a message of one byte, and so shorter than
+ * any frame.  The same goes for a message of one uint64, by which the caller says up to which index
+ * its log is both durable and committed.
+ *
+ * The recipient answers with the keepalive's byte, and from version 1.1 on a uint32: its server's
+ * next xid, or 0.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,6 +38,7 @@
 #define RAFT_MAX_INTRODUCTION	(16 * 1024)
 #define RAFT_HELLO_BYTES		2
 #define RAFT_PROGRESS_BYTES		8
+#define RAFT_ANSWER_BYTES		5
 #define RAFT_KEEPALIVE			'k'
 
 /* Not NUL-terminated. */

@@ -26,27 +26,26 @@
 #include "replication/builtins/builtin_functions.h"
 #include "replication/builtins/xid_segment.h"
 #include "server/group/workers.h"
+#include "server/group/xid_counter.h"
 #include "server/instance/node_label.h"
 #include "server/proposal/propose.h"
 #include "server/tables/node.h"
 #include "server/tables/table.h"
 #include "util/assert.h"
 #include "util/disk_reserve.h"
+#include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/threshold.h"
 #include "utils/snapmgr.h"
-
-/*
- * The most xids that we use up between two checkpoints.  That takes about a second, and writes 64
- * MB each of WAL and of pg_subtrans.
- */
-#define CATCH_UP_STEP		(1 << 24)
 
 /*
  * A new leader's transaction ids begin at least this far beyond the highest id in the log.  So each
  * committed entry reserves that many ids for its leader.
  */
 #define ELECTION_GAP		1000
+
+/* How long we give autovacuum or a checkpoint before we try again to catch up in the background. */
+#define RETRY_MS			10000
 
 /*
  * True if the current transaction has asked for its id, as by pg_current_xact_id(), on the leader
@@ -136,7 +135,6 @@ advance(pg_atomic_uint64 *value, uint64 least)
 void
 raft_xids_load(RaftGroup *group, const RaftApplied *applied)
 {
-	advance(&group->xids->epochs, applied->xid_epochs);
 	pg_atomic_write_u32(&group->xids->were_never_shown, applied->xids_complete == 0);
 }
 
@@ -341,18 +339,18 @@ xids_missing(uint64 next, uint64 id, bool is_recent)
 	 * database has been idle for billions of transactions since the id.
 	 */
 	if (next >= id)
-		return ahead > PG_INT32_MAX && (is_recent || behind <= CATCH_UP_STEP) ? behind : 0;
-	if (ahead <= CATCH_UP_STEP || (ahead <= PG_INT32_MAX && (uint32) next >= (uint32) id))
+		return ahead > PG_INT32_MAX && (is_recent || behind <= RAFT_XID_STEP) ? behind : 0;
+	if (ahead <= RAFT_XID_STEP || (ahead <= PG_INT32_MAX && (uint32) next >= (uint32) id))
 		return 0;
 	return behind;
 }
 
-/* Returns true if the disks have room for the files of one CATCH_UP_STEP. */
+/* Returns true if the disks have room for the files of one RAFT_XID_STEP. */
 static bool
 has_room_for_step(void)
 {
 	return raft_disk_measure() >=
-		RAFT_RESERVE_CHECKPOINT + 2 * CATCH_UP_STEP * sizeof(TransactionId) / wal_segment_size;
+		RAFT_RESERVE_CHECKPOINT + 2 * RAFT_XID_STEP * sizeof(TransactionId) / wal_segment_size;
 }
 
 /* Calls raft_consume_xids() in a transaction of its own. */
@@ -393,7 +391,7 @@ catch_up(RaftGroup *group, uint64 id, bool is_recent)
 		 */
 		uint32		missing = xids_missing(next + (raft_xids_epochs(group) << 32), id, is_recent);
 
-		if (!raft_exceeds(missing, CATCH_UP_STEP))
+		if (!raft_exceeds(missing, RAFT_XID_STEP))
 		{
 			if (missing > 0 && !consume_up_to(next + missing))
 				return false;
@@ -401,15 +399,17 @@ catch_up(RaftGroup *group, uint64 id, bool is_recent)
 			return true;
 		}
 
-		/* All clients would have to wait for a leader. */
+		/* A leader takes no writes meanwhile, which is worse than refusing to read xmin. */
 		if (group->node_id != 0 && raft_group_leader(group) == group->node_id)
 			return false;
-		if (!has_room_for_step() || !consume_up_to(next + CATCH_UP_STEP))
+		if (!has_room_for_step() || !consume_up_to(next + RAFT_XID_STEP))
 			return false;
+		raft_group_set_xid_state(group, RAFT_XIDS_CATCHING_UP);
 		if (step == 0)
 			ereport(LOG,
 					(errmsg("using up %u transaction ids to catch up with the Raft group",
 							missing)));
+		raft_injection_point("xids_step");
 
 		/* Free the step's WAL and pg_subtrans. */
 		RequestCheckpoint(CHECKPOINT_FAST | CHECKPOINT_FORCE | CHECKPOINT_WAIT);
@@ -420,14 +420,19 @@ bool
 raft_xids_reach(uint64 id, bool is_recent)
 {
 	static bool has_warned = false;
+	RaftGroup  *group;
 
 	if (id == 0)
 		return true;
-	if (catch_up(raft_group_require(), id, is_recent))
+	group = raft_group_require();
+	if (catch_up(group, id, is_recent))
 	{
+		if (raft_group_xid_state(group) != RAFT_XIDS_IN_STEP)
+			raft_group_set_xid_state(group, RAFT_XIDS_IN_STEP);
 		has_warned = false;
 		return true;
 	}
+	raft_group_set_xid_state(group, RAFT_XIDS_UNKNOWN);
 	if (!has_warned)
 		ereport(WARNING,
 				(errmsg("could not catch up with the transaction ids of the Raft group"),
@@ -441,7 +446,7 @@ bool
 raft_xids_are_near(uint64 id)
 {
 	return xids_missing(next_visible_id(raft_xids_epochs(raft_group_require())), id, false) <=
-		CATCH_UP_STEP;
+		RAFT_XID_STEP;
 }
 
 /*
@@ -467,17 +472,36 @@ raft_xids_resume(RaftGroup *group)
 {
 	uint64		next = read_next_xid(group);
 
-	if (!raft_xids_are_near(next))
+	if (raft_xids_are_near(next))
+		raft_group_set_xid_state(group, RAFT_XIDS_IN_STEP);
+	else
 		(void) raft_xids_reach(next, false);
+}
+
+long
+raft_xids_approach_target(RaftGroup *group)
+{
+	TransactionId target = raft_group_xid_target(group);
+	uint64		next = next_visible_id(0);
+	int32		missing = (int32) (target - (TransactionId) next);
+
+	if (!TransactionIdIsValid(target) || missing <= 0)
+		return -1;
+	raft_injection_point("xids_background");
+
+	/* We force no checkpoints, so that clients notice no more of this than of a bulk load. */
+	return has_room_for_step() && consume_up_to(next + Min(missing, RAFT_XID_STEP)) ? 0 : RETRY_MS;
 }
 
 void
 raft_xids_follow(uint64 next)
 {
-	uint64		own = next_visible_id(raft_xids_epochs(raft_group_require()));
+	uint64		own;
 
-	if (next != 0 &&
-		raft_crosses(RAFT_XID_FOLLOW_DISTANCE,
+	if (next == 0)
+		return;
+	own = next_visible_id(raft_xids_epochs(raft_group_require()));
+	if (raft_crosses(RAFT_XID_FOLLOW_DISTANCE,
 					 raft_xid_precedes(own + raft_threshold(RAFT_XID_FOLLOW_DISTANCE) - 1, next)))
 		(void) raft_xids_reach(next, true);
 }
@@ -495,6 +519,7 @@ pass_earlier_leaders(RaftGroup *group)
 	RaftApplied applied;
 
 	add_epochs(group, target);
+	raft_group_set_xid_state(group, RAFT_XIDS_IN_STEP); /* the log now gets our ids */
 	StartTransactionCommand();
 	raft_applied_read(&applied);
 

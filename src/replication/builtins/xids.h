@@ -18,7 +18,7 @@
 /* Describes this module's part of a group's shared memory. */
 extern const RaftGroupPart raft_xids_part;
 
-/* Sets that part up from the row of raft.applied.  The applier calls this before it applies entries. */
+/* Sets that part up from the row of raft.applied.  The applier calls this after raft_xids_resume(). */
 extern void raft_xids_load(RaftGroup *group, const RaftApplied *applied);
 
 /* Records that an entry's transaction has asked for its id. */
@@ -98,15 +98,21 @@ extern bool raft_xids_leads_with_valid_xmin(RaftGroup *group);
  */
 extern bool raft_xids_reach(uint64 id, bool is_recent);
 
-/* Returns true if that would take at most a second for an id that is not recent. */
+/* Returns true if raft_xids_reach(id, false) would take at most a second. */
 extern bool raft_xids_are_near(uint64 id);
 
 /*
- * Catches up with the ids of the applied entries, if this node has fallen far behind them, as
- * version 1.0 could.  The applier calls this outside a transaction when it starts, since no further
- * entry may come.
+ * Loads the stored epochs.  Then catches up with the ids of the applied entries, if this node has
+ * fallen far behind them, as version 1.0 could.  The applier calls this outside a transaction when
+ * it starts, since no further entry may come.
  */
 extern void raft_xids_resume(RaftGroup *group);
+
+/*
+ * Takes a step towards RaftGroup.xid_target, outside a transaction.  Returns the milliseconds after
+ * which to call this again, or -1 if there is no need.
+ */
+extern long raft_xids_approach_target(RaftGroup *group);
 
 /*
  * Calls raft_xids_reach() for the leader's next id, from an entry that does not name its own ids,

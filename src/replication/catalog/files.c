@@ -697,8 +697,13 @@ send_contents(const RaftFileChange *change)
 	 * snapshot does not find the table empty.
 	 */
 	if (change->old != NULL || raft_storage_has_pages(change->oid))
-		raft_writeset_replace(change->oid,
-							  change->is_resent || NEW_FORM(change)->relkind == RELKIND_MATVIEW);
+	{
+		bool		is_frozen = change->is_resent || NEW_FORM(change)->relkind == RELKIND_MATVIEW;
+
+		raft_writeset_replace(change->oid, is_frozen,
+							  !is_frozen && change->old != NULL &&
+							  OLD_FORM(change)->relpersistence == RELPERSISTENCE_PERMANENT);
+	}
 }
 
 bool

@@ -375,7 +375,7 @@ raft_triggers_utility(const RaftUtility *call)
 	foreach_oid(table, without_triggers)
 	{
 		if (raft_replicated_begin(table) && raft_is_replicating_session())
-			raft_writeset_replace(table, true);
+			raft_writeset_replace(table, true, false);
 	}
 }
 

@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "replication/apply/apply.h"
+#include "replication/builtins/xids.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/function_settings.h"
 #include "replication/indexes/watchdog.h"
@@ -88,7 +89,8 @@ settle_prepared(const void *arg, const ErrorData *failure)
 
 /*
  * Does all maintenance that is due: truncates the log's file and, except on a witness, gives the
- * members this node's OIDs after pg_upgrade, does the tasks of raft.maintenance, and builds indexes.
+ * members this node's OIDs after pg_upgrade, does the tasks of raft.maintenance, builds indexes,
+ * and catches up with the other members' xids.
  * Returns the number of milliseconds after which to call this again, or -1 if nothing is left to do.
  */
 static long
@@ -98,6 +100,7 @@ do_maintenance(RaftGroup *group)
 	ErrorData  *unsettled;
 	long		for_tasks;
 	long		for_builds;
+	long		for_xids;
 
 	raft_session_begin();
 	raft_log_truncate(group->log);
@@ -111,9 +114,10 @@ do_maintenance(RaftGroup *group)
 	run_alignment(group);
 	for_tasks = raft_tasks_run(group);
 	for_builds = raft_builder_run(group);
+	for_xids = raft_xids_approach_target(group);
 	if (unsettled != NULL)
 		return SETTLE_RETRY_MS;
-	return raft_shorter_timeout(for_tasks, for_builds);
+	return raft_shorter_timeout(for_xids, raft_shorter_timeout(for_tasks, for_builds));
 }
 
 /*

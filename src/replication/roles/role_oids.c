@@ -12,12 +12,14 @@
  */
 #include "replication/roles/role_oids.h"
 
+#include "catalog/objectaddress.h"
 #include "catalog/pg_largeobject.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/roles/member_roles.h"
 #include "replication/roles/other_logs.h"
 #include "replication/roles/records.h"
+#include "server/group/shared.h"
 #include "server/instance/node_label.h"
 #include "server/net/ask.h"
 #include "server/tables/table.h"
@@ -25,10 +27,10 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 
 #define ASKED_ROLES		1024
-#define DROPPED_WORDS	1024
 
 /* This module's part of a group's shared memory. */
 struct RaftRoleOids
@@ -38,13 +40,16 @@ struct RaftRoleOids
 	 * session would wait for a member that is silent.
 	 */
 	pg_atomic_uint32 asked[ASKED_ROLES];
-
-	/* In the group that governs the roles: a bit for the hash of each dropped role's key. */
-	pg_atomic_uint32 dropped[DROPPED_WORDS];
 };
 
 /* The roles whose OIDs the current transaction stores, in TopTransactionContext. */
 static List *stored_roles = NIL;
+
+/* Likewise those in the committed rows that it updates or deletes. */
+static List *removed_roles = NIL;
+
+/* Likewise the ObjectAddress of each column that it has added or altered. */
+static List *altered_columns = NIL;
 
 /* Initializes a group's RaftRoleOids in shared memory. */
 static void
@@ -54,8 +59,6 @@ shmem_init(void *memory)
 
 	for (int i = 0; i < ASKED_ROLES; i++)
 		pg_atomic_init_u32(&oids->asked[i], InvalidOid);
-	for (int i = 0; i < DROPPED_WORDS; i++)
-		pg_atomic_init_u32(&oids->dropped[i], 0);
 }
 
 /* Empties it for another database. */
@@ -97,18 +100,14 @@ is_exempt(Oid role)
 
 /* --- dropped roles --- */
 
-/*
- * Returns the word of RaftRoleOids.dropped for a key, and its mask in *bit; NULL without that
- * group.
- */
+/* Returns the word of RaftShared.dropped_keys for a key, and its mask in *bit. */
 static pg_atomic_uint32 *
 dropped_word(const char *key, uint32 *bit)
 {
-	RaftGroup  *group = raft_group_find(raft_roles_database());
 	uint32		hash = string_hash(key, NAMEDATALEN);
 
 	*bit = 1U << hash % 32;
-	return group == NULL ? NULL : &group->role_oids->dropped[hash / 32 % DROPPED_WORDS];
+	return &raft_shared->dropped_keys[hash / 32 % lengthof(raft_shared->dropped_keys)];
 }
 
 void
@@ -117,8 +116,7 @@ raft_role_key_note_drop(const char *key)
 	uint32		bit;
 	pg_atomic_uint32 *word = dropped_word(key, &bit);
 
-	if (word != NULL)
-		(void) pg_atomic_fetch_or_u32(word, bit);
+	(void) pg_atomic_fetch_or_u32(word, bit);
 }
 
 bool
@@ -127,7 +125,7 @@ raft_role_key_was_dropped(const char *key)
 	uint32		bit;
 	pg_atomic_uint32 *word = dropped_word(key, &bit);
 
-	return word != NULL && (pg_atomic_read_u32(word) & bit) != 0;
+	return (pg_atomic_read_u32(word) & bit) != 0;
 }
 
 /* --- the leader --- */
@@ -136,26 +134,53 @@ raft_role_key_was_dropped(const char *key)
 static void
 forget_stored_roles(void)
 {
-	stored_roles = NIL;
+	stored_roles = removed_roles = altered_columns = NIL;
 }
 
 void
-raft_role_oids_note(const List *oids)
+raft_role_oids_note(const List *oids, bool is_removed)
 {
+	List	  **roles = is_removed ? &removed_roles : &stored_roles;
+
 	foreach_oid(oid, oids)
 	{
 		MemoryContext context;
 
 		/* The syscache would keep an entry for each of millions of other values. */
-		if (!raft_role_oid_may_differ(oid) || list_member_oid(stored_roles, oid) ||
+		if (!raft_role_oid_may_differ(oid) || list_member_oid(*roles, oid) ||
 			raft_catalog_object(AuthIdRelationId, oid, NULL) == NULL ||
 			raft_oid_names_other_object(oid))
 			continue;
 		raft_forget_at_xact_end(forget_stored_roles);
 		context = MemoryContextSwitchTo(TopTransactionContext);
-		stored_roles = lappend_oid(stored_roles, oid);
+		*roles = lappend_oid(*roles, oid);
 		MemoryContextSwitchTo(context);
 	}
+}
+
+void
+raft_role_oids_note_column(Oid table, AttrNumber column)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	ObjectAddress *address = palloc(sizeof(ObjectAddress));
+
+	ObjectAddressSubSet(*address, RelationRelationId, table, column);
+	raft_forget_at_xact_end(forget_stored_roles);
+	altered_columns = lappend(altered_columns, address);
+	MemoryContextSwitchTo(context);
+}
+
+Bitmapset *
+raft_role_oids_copied_columns(Relation table)
+{
+	Bitmapset  *columns = bms_add_range(NULL, 1, RelationGetNumberOfAttributes(table));
+
+	foreach_ptr(const ObjectAddress, address, altered_columns)
+	{
+		if (address->objectId == RelationGetRelid(table))
+			columns = bms_del_member(columns, address->objectSubId);
+	}
+	return columns;
 }
 
 /* Raises an ERROR if a running member has other OIDs for these roles, or other roles with them. */
@@ -196,7 +221,8 @@ raft_role_oids_describe(void)
 	group = raft_group_require_data("COMMIT");
 	foreach_oid(role, stored_roles)
 	{
-		if (is_exempt(role))
+		/* A value that only moves to another row is nothing new, and version 1.0 has allowed any. */
+		if (is_exempt(role) || list_member_oid(removed_roles, role))
 			continue;
 		if (pg_atomic_read_u32(&group->role_oids->asked[role % ASKED_ROLES]) != role)
 			unknown = lappend_oid(unknown, role);
@@ -224,13 +250,14 @@ void
 raft_role_oid_report(const char *key, Oid oid)
 {
 	Oid			role = raft_role_by_key(key, NULL);
+	const char *name = OidIsValid(role) ? GetUserNameFromId(role, false) : key;
 
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("a column of type oid has a role's OID that differs on this server"),
-			 errdetail("OID %u names role \"%s\" in the Raft group, but not here.", oid, key),
+			 errdetail("OID %u names role \"%s\" in the Raft group, but not here.", oid, name),
 			 oid == BOOTSTRAP_SUPERUSERID ?
-			 errhint("Replace this server by one that was made with initdb --username=%s.", key) :
+			 errhint("Replace this server by one that was made with initdb --username=%s.", name) :
 			 errhint("Drop role \"%s\" on this server if it has yet to join, or else replace the server by an empty one.",
 					 GetUserNameFromId(OidIsValid(role) ? role : oid, false))));
 }

@@ -15,6 +15,7 @@
 #include "nodes/pg_list.h"
 #include "server/group/group.h"
 #include "server/tables/role_keys.h"
+#include "utils/relcache.h"
 
 /* A query for the columns "oid" and "key" of a server's roles. */
 #define RAFT_ROLE_OIDS_SQL \
@@ -29,15 +30,24 @@ extern const RaftGroupPart raft_role_oids_part;
 	((oid) >= FirstNormalObjectId || (oid) == BOOTSTRAP_SUPERUSERID)
 
 /*
- * These record and tell that this server has dropped a role with this key since it has started.
- * The answer can be a false positive.  A follower may still have that role for another database's
- * sake, and would take a new role with the same key for it, with the old OID.
+ * The first of these records that a role with this key is dropped.  The second returns true if that
+ * has happened since the server's start, and rarely for another key.  A follower may still have
+ * such a role for another database's sake, and would take a new role with the same key for it.
  */
 extern void raft_role_key_note_drop(const char *key);
 extern bool raft_role_key_was_dropped(const char *key);
 
-/* Takes note of the roles among these values of type oid, which the current transaction stores. */
-extern void raft_role_oids_note(const List *oids);
+/*
+ * Takes note of the roles among these values of type oid, which the current transaction stores.
+ * With is_removed, they are from a committed row that it updates or deletes instead.
+ */
+extern void raft_role_oids_note(const List *oids, bool is_removed);
+
+/* Records that the current transaction has added or altered a column. */
+extern void raft_role_oids_note_column(Oid table, AttrNumber column);
+
+/* Returns the numbers of a table's other columns, whose values a rewrite has only copied. */
+extern Bitmapset *raft_role_oids_copied_columns(Relation table);
 
 /*
  * Returns records of these roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a

@@ -503,7 +503,10 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	raft_twophase_hooks->before_install(group);
 	next_xid = raft_source_next_xid(&seen.horizon);
 
-	/* The source's last entry may be billions of transactions old, and no goal for a long way. */
+	/*
+	 * If the id of the source's last entry looks far ahead, it may be billions of transactions
+	 * old.
+	 */
 	must_reach = seen.horizon != 0 && raft_xids_are_near(next_xid);
 
 	/*
@@ -513,11 +516,12 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, const RaftSnapshot
 	 */
 	for (uint64 margin = XID_MARGIN;; margin *= 2)
 	{
+		/* Only a later attempt knows the source's counter, and not just its last entry. */
+		bool		is_recent = margin > XID_MARGIN;
 		bool		has_reached;
 
-		/* Only a second attempt knows the source's counter, and not just its last entry. */
 		raft_progress_set_phase(RAFT_SNAPSHOT_ADVANCING);
-		has_reached = !must_reach || raft_xids_reach(next_xid + margin, margin > XID_MARGIN);
+		has_reached = !must_reach || raft_xids_reach(next_xid + margin, is_recent);
 		raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
 
 		StartTransactionCommand();

@@ -19,8 +19,11 @@
 #include "replication/snapshot/source_connection.h"
 #include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/values.h"
+#include "server/instance/node_label.h"
+#include "server/net/ask_databases.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
+#include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -135,13 +138,42 @@ raft_snapshot_differing_roles(bool keeps_known)
 	return keeps_known ? select_roles(roles, false) : roles;
 }
 
+/* A RaftDatabaseTask that returns a row if a table has the role's OID that is given as text. */
+static void
+find_stored_role(RaftAnswer *answer, void *argument)
+{
+	SourceRole	role = {.oid = atooid(argument)};
+
+	answer->n_rows = !raft_oid_names_other_object(role.oid) &&
+		select_roles(list_make1(&role), true) != NIL;
+}
+
+/*
+ * Returns true if another replicated database of this server has a role's OID, as version 1.0 has
+ * allowed.  This database may be a copy of that one, and must not stop for the same values.
+ */
+static bool
+is_stored_elsewhere(Oid role)
+{
+	List	   *databases = list_delete_oid(raft_replicated_databases(), MyDatabaseId);
+	RaftAnswer *answers = raft_ask_databases(databases, find_stored_role, psprintf("%u", role), 1, 0);
+
+	for (int i = 0; i < list_length(databases); i++)
+	{
+		if (answers[i].n_rows > 0)
+			return true;
+	}
+	return false;
+}
+
 void
 raft_snapshot_check_role_oids(const List *roles)
 {
 	foreach_ptr(const SourceRole, role, raft_has_version_1_1() ? select_roles(roles, true) : NIL)
 	{
 		/* The Raft snapshot may have dropped the role that was in the way. */
-		if (raft_role_oid_differs(role->key, role->oid) && !raft_oid_names_other_object(role->oid))
+		if (raft_role_oid_differs(role->key, role->oid) && !raft_oid_names_other_object(role->oid) &&
+			!is_stored_elsewhere(role->oid))
 			raft_role_oid_report(role->key, role->oid);
 	}
 }

@@ -650,7 +650,7 @@ raft_capture(PG_FUNCTION_ARGS)
 }
 
 void
-raft_writeset_replace(Oid oid, bool is_frozen)
+raft_writeset_replace(Oid oid, bool is_frozen, bool is_rewritten)
 {
 	Relation	table = table_open(oid, AccessShareLock);
 	RaftTableWrites *writes = begin_unstreamable_write(table);
@@ -658,6 +658,7 @@ raft_writeset_replace(Oid oid, bool is_frozen)
 	set_first_xid(&writes->truncated);
 	set_first_xid(&writes->replaced);
 	writes->is_frozen = is_frozen;
+	writes->is_rewritten = is_rewritten;
 	writes->calls_functions |= raft_layout_of(table)->needs.calls_functions;
 	writes->names_relations |= raft_layout_of(table)->needs.relations != NIL;
 	if (raft_layout_of(table)->needs_settings)

@@ -90,8 +90,9 @@ typedef struct RaftTableWrites
 	 */
 	TransactionId replaced;
 
-	/* After raft_writeset_replace(): true if other nodes are to insert the table's rows frozen. */
+	/* The arguments of raft_writeset_replace(). */
 	bool		is_frozen;
+	bool		is_rewritten;
 
 	RaftTids	old;			/* TIDs of updated or deleted row versions */
 	RaftTids	new;			/* TIDs of the row versions that were created */

@@ -141,6 +141,8 @@ typedef struct Source
 	 */
 	RaftTids	unsent;
 
+	Bitmapset  *copied_columns; /* of a rewritten table: those that have no new values */
+
 	RaftOutput *output;
 	bool		has_rows;		/* at least one row has been sent */
 	RaftRowOperation previous;	/* the operation of the last one */
@@ -382,6 +384,25 @@ is_left_to_digest(const Source *source, int i)
 		raft_has_version_1_1(); /* until then, a member may run 1.0 */
 }
 
+/* Passes the values of type oid that a row brings or removes to raft_role_oids_note(). */
+static void
+note_role_oids(const Source *source, RaftRowOperation operation, const Version *version)
+{
+	TupleDesc	descriptor = RelationGetDescr(source->table);
+	bool		is_removed = version == &source->old;
+	bool		has_old = operation == RAFT_ROW_UPDATED || operation == RAFT_ROW_SUCCESSOR;
+
+	if (is_removed && raft_is_current_xid(HeapTupleHeaderGetRawXmin(version->tuple.t_data)))
+		return;
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		if (raft_column_is_sent(TupleDescAttr(descriptor, i)) && !version->nulls[i] &&
+			!(has_old && source->same[i]) && !bms_is_member(i + 1, source->copied_columns))
+			raft_role_oids_note(raft_value_oids(source->layout->codecs[i], version->values[i]),
+								is_removed);
+	}
+}
+
 /*
  * Appends one row with the given operation, taking its values from "version".  RAFT_ROW_UPDATED,
  * RAFT_ROW_REPLACED and RAFT_ROW_SUCCESSOR omit unchanged values, so for these the caller must have
@@ -423,6 +444,8 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 	source->previous = operation;
 	if (!source->layout->has_unique_key && raft_has_checksum(operation))
 		count_search(source);
+	if (source->layout->has_oids)
+		note_role_oids(source, operation, version);
 	pq_sendint8(out, operation);
 	for (int i = 0; i < descriptor->natts; i++)
 	{
@@ -446,12 +469,7 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
 		else if (version->nulls[i])
 			raft_mark_send(RAFT_MARK_NULL, out);
 		else
-		{
-			/* The key of an old row is not stored. */
-			if (source->layout->has_oids && (!is_key || !raft_has_checksum(operation)))
-				raft_role_oids_note(raft_value_oids(source->layout->codecs[i], version->values[i]));
 			raft_value_send(source->layout->codecs[i], version->values[i], out);
-		}
 		n_keys += is_key;
 	}
 	if (raft_has_checksum(operation))
@@ -606,6 +624,9 @@ send_all(Source *source)
 	HeapTuple	tuple;
 
 	CommandCounterIncrement();
+	if (source->layout->has_oids && source->writes->is_rewritten &&
+		!raft_relation_is_written(RelationGetRelid(source->table)))
+		source->copied_columns = raft_role_oids_copied_columns(source->table);
 	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	scan = raft_beginscan(source->table, snapshot);
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)

@@ -525,7 +525,7 @@ raft_events_are_sent(Relation table, RaftTableWrites *writes)
 	if (!raft_is_current_xid(writes->replaced) && raft_events_would_lose_keys(table, writes))
 	{
 		raft_assert(!writes->is_streamed);	/* see raft_streaming_finish() */
-		raft_writeset_replace(RelationGetRelid(table), true);
+		raft_writeset_replace(RelationGetRelid(table), true, false);
 	}
 	writes->as_net_effect |= raft_is_current_xid(writes->replaced) ||
 		!raft_events_are_repeatable(table, writes);

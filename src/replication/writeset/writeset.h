@@ -37,9 +37,10 @@ extern void raft_capture_executor_start(EState *estate);
  * table must not be partitioned, and the caller must have locked out its writers.
  *
  * If is_frozen is true, the other nodes insert the rows frozen, so that even transactions with
- * older MVCC snapshots see them there.
+ * older MVCC snapshots see them there.  is_rewritten says that ALTER TABLE has made the rows from
+ * those that the other nodes have.
  */
-extern void raft_writeset_replace(Oid table, bool is_frozen);
+extern void raft_writeset_replace(Oid table, bool is_frozen, bool is_rewritten);
 
 /*
  * Returns true if the current transaction has captured anything for its write set.  This is cheap,

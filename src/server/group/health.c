@@ -11,6 +11,7 @@
 
 #include "lib/stringinfo.h"
 #include "server/group/status.h"
+#include "server/group/xid_counter.h"
 
 const char *
 raft_health_name(RaftHealth health)
@@ -33,7 +34,8 @@ raft_health_name(RaftHealth health)
 
 /* Appends the rest of a sentence that says why this peer cannot take over from the leader. */
 static void
-append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStatus *peer)
+append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStatus *peer,
+			  TransactionId next_xid)
 {
 	if (peer->lost)
 		appendStringInfoString(text, "has lost entries.");
@@ -48,6 +50,9 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 						 (unsigned long long) (status->last - peer->match));
 	else if (status->no_successor && peer->is_ready && peer->health < RAFT_INDEXING)
 		appendStringInfoString(text, "would have no majority without the leader.");
+	else if (peer->health == RAFT_INDEX_FAILED &&
+			 raft_xid_is_far_ahead(next_xid, raft_next_xid_unlocked()))
+		appendStringInfoString(text, "is far ahead in transaction ids, until the others catch up.");
 	else if (peer->health == RAFT_INDEXING || peer->health == RAFT_INDEX_FAILED)
 		appendStringInfoString(text, "has not built all indexes.");
 	else if (peer->applied < status->commit)
@@ -61,7 +66,9 @@ char *
 raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNodeId only)
 {
 	StringInfoData text;
+	RaftGroupLinks links;
 
+	raft_group_get_links(group, &links);
 	initStringInfo(&text);
 	for (int i = 0; i < status->n_peers; i++)
 	{
@@ -72,7 +79,7 @@ raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNo
 			(only != RAFT_ANY_SUCCESSOR && only != peer->id))
 			continue;
 		appendStringInfo(&text, "%sNode \"%s\" ", text.len > 0 ? "  " : "", name);
-		append_reason(&text, status, peer);
+		append_reason(&text, status, peer, raft_links_next_xid(&links, peer->id));
 	}
 	return text.data;
 }

@@ -9,6 +9,7 @@
 #define RAFT_GROUP_LINK_STATS_H
 
 #include "raft_pg.h"
+#include "access/transam.h"
 #include "common/hashfn.h"
 #include "datatype/timestamp.h"
 
@@ -29,6 +30,7 @@ typedef struct RaftLinkStats
 	RaftPeerLink link;
 	bool		is_silent;		/* the stream is open, but the answer to a keepalive is late */
 	uint16		protocol;		/* protocol version of the stream; 0 = there is no stream */
+	TransactionId next_xid;		/* the peer's raft_announced_xid(); 0 without a stream */
 	uint64		sent_messages;
 	uint64		sent_bytes;
 	uint64		dropped_messages;	/* messages not sent because the socket was full or there was

@@ -34,9 +34,11 @@
  */
 #undef ENABLE_GSS
 
+#include "raft/wire/bytes.h"
 #include "server/group/server_log.h"
 #include "server/group/status.h"
 #include "server/group/workers.h"
+#include "server/group/xid_counter.h"
 #include "server/instance/database_label.h"
 #include "server/instance/node_label.h"
 #include "server/net/callers.h"
@@ -266,14 +268,15 @@ handle_interrupts(RaftStream *stream)
 static void
 answer_keepalive(RaftStream *stream)
 {
-	const char	keepalive = RAFT_KEEPALIVE;
+	uint8		answer[RAFT_ANSWER_BYTES] = {RAFT_KEEPALIVE};
 
 	if (!stream->has_keepalives ||
 		stream->received_at < stream->answered_at + RAFT_KEEPALIVE_INTERVAL / 2)
 		return;
 	stream->answered_at = stream->received_at;
+	put_u32(answer + 1, raft_announced_xid(stream->group));
 	if (!pq_is_send_pending())
-		pq_putmessage_noblock('d', &keepalive, 1);
+		pq_putmessage_noblock('d', (const char *) answer, sizeof(answer));
 	(void) pq_flush_if_writable();
 }
 

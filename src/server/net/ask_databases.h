@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_MEMBERSHIP_ASK_DATABASES_H
-#define RAFT_MEMBERSHIP_ASK_DATABASES_H
+#ifndef RAFT_NET_ASK_DATABASES_H
+#define RAFT_NET_ASK_DATABASES_H
 
 #include "catalog/pg_database.h"
 #include "nodes/pg_list.h"
@@ -77,4 +77,4 @@ extern char *raft_text_from_encoding(const char *text, int encoding);
 
 extern PGDLLEXPORT void raft_call_main(Datum arg);
 
-#endif							/* RAFT_MEMBERSHIP_ASK_DATABASES_H */
+#endif							/* RAFT_NET_ASK_DATABASES_H */

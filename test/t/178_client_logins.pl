@@ -68,6 +68,16 @@ my ($second, $reason) = successor($first);
 $holder->close;
 is($reason, 'the postmaster does not answer', 'a leader whose logins hang hands over');
 
+# --- logins fail after the authentication ---
+
+$second = $cluster->lead('b');
+my $settings = $cluster->node($second)->data_dir . '/postgresql.conf';
+append_to_file($settings, "session_preload_libraries = 'plpgsql, uninstalled'\n");
+$cluster->node($second)->reload;
+is((successor($second))[1], 'logins fail', 'a leader without a library for sessions hands over');
+append_to_file($settings, "session_preload_libraries = 'plpgsql'\n");
+$cluster->node($second)->reload;
+
 # --- logins fail ---
 
 $cluster->settle;

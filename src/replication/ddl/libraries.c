@@ -117,7 +117,10 @@ raft_has_library(const char *name)
 		*end = '\0';
 		if (strncmp(path, "$libdir", strlen("$libdir")) == 0)
 			path = psprintf("%s%s", pkglib_path, path + strlen("$libdir"));
-		if (access(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX), R_OK) == 0)
+
+		/* The name may have another suffix, such as that of a version. */
+		if (access(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX), R_OK) == 0 ||
+			access(psprintf("%s/%s", path, library_name(name)), R_OK) == 0)
 			return true;
 	}
 	return false;

@@ -123,6 +123,7 @@ raft_sql_current_snapshot(PG_FUNCTION_ARGS)
 			return make_snapshot(xmax, xmax, running);
 		}
 	}
+	raft_xids_show_bound(xmax);
 
 	/*
 	 * Leave out the running transactions below "floor".  The write fence prevents them from

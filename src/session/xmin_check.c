@@ -27,8 +27,10 @@ raft_check_xmin_read(const RaftPermissions *wanted)
 	RaftApplied applied;
 
 	if (!bms_is_member(MinTransactionIdAttributeNumber - FirstLowInvalidHeapAttributeNumber,
-					   wanted->selectedCols) ||
-		raft_xids_leads_with_valid_xmin(raft_group_find_unlocked(MyDatabaseId)) ||
+					   wanted->selectedCols))
+		return;
+	raft_xids_show_bound(0);
+	if (raft_xids_leads_with_valid_xmin(raft_group_find_unlocked(MyDatabaseId)) ||
 		!raft_sees_group_xids() || !raft_is_replicated(wanted->relid))
 		return;
 	raft_applied_read(&applied);

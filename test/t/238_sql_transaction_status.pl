@@ -197,7 +197,7 @@ $cluster->becomes(
 	status_of($prepared{kept}),
 	'committed', 'every node confirms COMMIT PREPARED');
 $cluster->becomes(
-	[ $leader, grep { $_ ne $spare } $cluster->others($leader) ],
+	[ $cluster->names ],
 	status_of($prepared{undone}),
 	'aborted', 'ROLLBACK PREPARED makes a transaction aborted');
 $cluster->becomes([ $cluster->names ], $unread, 0, 'readers pass decided transactions');

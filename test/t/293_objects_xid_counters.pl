@@ -41,6 +41,36 @@ $cluster->define(
 	'CREATE ROLE clerk LOGIN; CREATE TABLE outbox (id xid8 DEFAULT pg_current_xact_id());
 	 GRANT ALL ON outbox TO clerk');
 
+# --- bookmarks that no transaction has stored ---
+
+# Says whether a row that the next leader writes is found by a bookmark from this leader.
+sub finds_next_row
+{
+	my ($leader, $bookmark, $next) = @_;
+	my $mark = $cluster->client($leader, user => 'clerk')->run(split /;/, $bookmark);
+
+	$cluster->lead($next);
+	write_row($next);
+	return run($next, "SELECT count(*) FROM outbox WHERE xmin::text::bigint >= $mark
+		AND id = (SELECT max(id) FROM outbox)");
+}
+
+skip_on('a', xids => 2_000_000);
+is(finds_next_row('a', 'SELECT pg_snapshot_xmin(pg_current_snapshot())', 'b'),
+	1, "the next leader continues beyond a reader's snapshot");
+skip_on('b', xids => 2_000_000);
+my $in_worker = q{SELECT set_config(name, 'on', false) FROM pg_settings
+	WHERE name IN ('force_parallel_mode', 'debug_parallel_query');
+	SELECT pg_snapshot_xmin(pg_current_snapshot())};
+is(finds_next_row('b', $in_worker, 'a'), 1, 'that holds for a parallel worker, too');
+$cluster->lead('b');
+skip_on('c', xids => 2_000_000);
+write_row('b');
+$cluster->lead('c');
+is(finds_next_row('c', 'SELECT max(xmin::text::bigint) FROM outbox', 'a'),
+	1, 'it continues beyond the xmin that its predecessor has shown');
+run('a', 'TRUNCATE outbox');
+
 # --- a follower is ahead ---
 
 $stop{c}->set('xids_background', 'wait');
@@ -48,7 +78,7 @@ skip_on('b', xids => $far);
 $stop{c}->wait_reached('xids_background');
 is(write_row('a'), '', 'the group commits while a member catches up');
 is(everywhere('SELECT count(*) FROM outbox'), 1, 'that member applies meanwhile');
-cmp_ok(next_xid('a'), '<', $step, 'the leader does not pass it');
+cmp_ok(next_xid('a'), '<', $far / 2, 'the leader does not pass it');
 $cluster->becomes('b', 'SELECT count(*) FROM raft_barrier()', 1, 'the one ahead serves reads');
 like(
 	error_of('a', q{SELECT raft_transfer_leadership('b')})->{D},

@@ -87,6 +87,7 @@ struct RaftXids
 	pg_atomic_uint64 xmin_valid_from;	/* copy of that column of raft.applied */
 	pg_atomic_uint64 first;		/* the first id of this term */
 	pg_atomic_uint64 reserved;	/* no later leader gives out an id below this one */
+	pg_atomic_uint64 bounded;	/* likewise, but by an entry without RAFT_XID_SHOWN */
 	pg_atomic_uint64 awaited;	/* the horizon that passes all ended ids that SQL has asked for */
 };
 
@@ -103,6 +104,7 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&xids->xmin_valid_from, 0);
 	pg_atomic_init_u64(&xids->first, 0);
 	pg_atomic_init_u64(&xids->reserved, 0);
+	pg_atomic_init_u64(&xids->bounded, 0);
 	pg_atomic_init_u64(&xids->awaited, 0);
 }
 
@@ -239,6 +241,23 @@ raft_xids_own_id(RaftGroup *group)
 	return U64FromFullTransactionId(GetTopFullTransactionId()) + (raft_xids_epochs(group) << 32);
 }
 
+/*
+ * Unless the id is below *reserved, commits an entry with these flags that keeps later leaders
+ * beyond it, and raises *reserved.
+ */
+static void
+reserve(RaftGroup *group, pg_atomic_uint64 *reserved, uint64 id, int flags)
+{
+	StringInfo	entry;
+
+	if (!raft_crosses(ELECTION_GAP, id >= pg_atomic_read_u64(reserved)))
+		return;
+	entry = makeStringInfo();
+	raft_xid_segment_append(entry, flags | RAFT_XID_UNDECIDED, id, 0);
+	(void) raft_propose_committed(group, RAFT_ENTRY_XID, entry->data, entry->len);
+	advance(reserved, id + ELECTION_GAP);
+}
+
 void
 raft_xids_show(uint64 id)
 {
@@ -247,15 +266,21 @@ raft_xids_show(uint64 id)
 	if (!is_requested || shown != 0 || !raft_has_version_1_1())
 		return;
 	group = raft_group_require();
-	if (raft_crosses(ELECTION_GAP, id >= pg_atomic_read_u64(&group->xids->reserved)))
-	{
-		StringInfo	entry = makeStringInfo();
-
-		raft_xid_segment_append(entry, RAFT_XID_SHOWN | RAFT_XID_UNDECIDED, id, 0);
-		(void) raft_propose_committed(group, RAFT_ENTRY_XID, entry->data, entry->len);
-		advance(&group->xids->reserved, id + ELECTION_GAP);
-	}
+	reserve(group, &group->xids->reserved, id, RAFT_XID_SHOWN);
 	shown = id;
+}
+
+void
+raft_xids_show_bound(uint64 bound)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (!raft_xids_are_ready(group) || raft_group_role(group) != RAFT_LEADER)
+		return;
+	bound = Max(bound, pg_atomic_read_u64(&group->xids->first));
+	if (bound > pg_atomic_read_u64(&group->xids->reserved) && raft_is_replicating_session() &&
+		raft_replicates_database() && raft_has_version_1_1())
+		reserve(group, &group->xids->bounded, bound - 1, 0);
 }
 
 bool
@@ -577,6 +602,7 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 	pg_atomic_write_u64(&group->xids->xmin_valid_from, applied.xmin_valid_from);
 	pg_atomic_write_u64(&group->xids->first, next_visible_id(applied.xid_epochs));
 	pg_atomic_write_u64(&group->xids->reserved, 0);
+	pg_atomic_write_u64(&group->xids->bounded, 0);
 	pg_atomic_write_u64(&group->xids->awaited,
 						applied.xids_complete == 0 ? 0 : applied.next_xid + ELECTION_GAP);
 	pg_write_barrier();

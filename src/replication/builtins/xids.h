@@ -56,6 +56,13 @@ extern bool raft_xids_are_requested(void);
  */
 extern void raft_xids_show(uint64 id);
 
+/*
+ * Call this before SQL learns that all ids below "bound" are used, from an MVCC snapshot.  Pass 0
+ * before it sees the xmin of rows that this node may have stored as a follower.  On the leader, this
+ * makes sure that no later leader gives out such an id, for which it may commit an entry.
+ */
+extern void raft_xids_show_bound(uint64 bound);
+
 /* Call this at the end of each transaction.  "has_committed" says that its entry has. */
 extern void raft_xids_end(bool has_committed);
 

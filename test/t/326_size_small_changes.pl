@@ -154,6 +154,25 @@ foreach my $table ('picture', 'loose')
 		qr/^\w{32}$/, "$table: all nodes have updated the same rows");
 }
 
+logged(
+	q{CREATE TYPE part AS (body text, old int); CREATE TYPE whole AS (parts part[]);
+	CREATE TABLE letter AS SELECT 0 AS views, ROW(ARRAY[ROW(body, id)::part])::whole AS text
+		FROM (SELECT g AS id, string_agg(md5((g + i)::text), '') AS body
+			  FROM generate_series(1, 3) g, generate_series(1, 500) i GROUP BY g) t},
+	'ALTER TYPE part ADD ATTRIBUTE new int');
+my $count_view = 'UPDATE letter SET views = views + 1 WHERE (text).parts[1].old = 2';
+cmp_ok(logged($count_view), '<', 5000, 'an update sends no large composite value');
+
+my $alterer = $cluster->client($leader, user => 'dev');
+$dev->run('BEGIN', $count_view);
+$alterer->run('BEGIN', 'ALTER TYPE part ADD ATTRIBUTE newer int');
+logged('COMMIT');
+$alterer->run('COMMIT');
+$dev->run('BEGIN', $count_view);
+$alterer->run('ALTER TYPE part DROP ATTRIBUTE old');
+logged('COMMIT');
+is(everywhere('SELECT max(views) FROM letter'), 3, 'such an update commits beside ALTER TYPE');
+
 end_unless_extra();
 
 # --- the most grantees ---

@@ -381,7 +381,8 @@ is_left_to_digest(const Source *source, int i)
 	return bms_is_member(i + 1, source->layout->digestible) && source->same[i] &&
 		!source->old.nulls[i] &&
 		raft_reaches(toast_datum_size(source->old.values[i]), KEPT_BYTES) &&
-		raft_has_version_1_1(); /* until then, a member may run 1.0 */
+		raft_has_version_1_1() &&	/* until then, a member may run 1.0 */
+		raft_key_digest_lock_types(source->layout->codecs[i]);
 }
 
 /* Passes the values of type oid that a row brings or removes to raft_role_oids_note(). */

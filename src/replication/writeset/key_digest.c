@@ -10,8 +10,12 @@
 #include "replication/writeset/key_digest.h"
 
 #include "common/hashfn.h"
+#include "miscadmin.h"
 #include "replication/writeset/codec.h"
+#include "storage/lmgr.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 
 uint32
 raft_key_hash(const RaftCodec *codec, Datum value, int position, bool is_rough)
@@ -22,7 +26,28 @@ raft_key_hash(const RaftCodec *codec, Datum value, int position, bool is_rough)
 bool
 raft_codec_allows_digest(const RaftCodec *codec)
 {
-	return codec->length == -1 && !raft_codec_image_varies(codec);
+	return codec->length == -1 && !codec->has_oid_aliases;
+}
+
+bool
+raft_key_digest_lock_types(const RaftCodec *codec)
+{
+	while (codec->part != NULL)
+		codec = codec->part;
+	if (codec->kind != RAFT_KIND_COMPOSITE)
+		return true;
+
+	/* Waiting could end in a deadlock that a plain server does not have. */
+	if (!ConditionalLockRelationOid(get_typ_typrelid(codec->type), AccessShareLock) ||
+		!equalTupleDescs(codec->descriptor, raft_composite_copy_descriptor(codec->type)))
+		return false;
+	check_stack_depth();
+	for (int i = 0; i < codec->descriptor->natts; i++)
+	{
+		if (codec->fields[i] != NULL && !raft_key_digest_lock_types(codec->fields[i]))
+			return false;
+	}
+	return true;
 }
 
 void

@@ -34,6 +34,12 @@ extern uint32 raft_key_hash(const RaftCodec *codec, Datum value, int position, b
 /* Returns true if values of this type can be large, and have the same digest on all nodes. */
 extern bool raft_codec_allows_digest(const RaftCodec *codec);
 
+/*
+ * Locks the composite types within such a type until the transaction ends, since a digest depends
+ * on their fields.  Returns false if one is being altered, or has been since the codec was made.
+ */
+extern bool raft_key_digest_lock_types(const RaftCodec *codec);
+
 /* Adds a non-null value of such a type, which has this position in the key. */
 extern void raft_key_digest_add(RaftKeyDigest *digest, const RaftCodec *codec, Datum value,
 								int position);

@@ -38,7 +38,9 @@ skip_on('a', xids => $far);
 $cluster->define(
 	q{CREATE ROLE ann LOGIN; GRANT CREATE ON SCHEMA public TO ann; SET ROLE ann;
 	  CREATE TABLE note (id int PRIMARY KEY, author oid);
-	  INSERT INTO note VALUES (1, 'ann'::regrole)});
+	  INSERT INTO note VALUES (1, 'ann'::regrole); CREATE TABLE copy (author oid);
+	  CREATE TABLE memo AS SELECT 'ann'::regrole::oid::int AS author;
+	  ALTER TABLE memo ADD editor oid DEFAULT to_regrole('ann')});
 like(everywhere(q{SELECT 'ann'::regrole::oid}), qr/<>/, 'the release lets the OIDs differ');
 cmp_ok(next_xid('b'), '<', $far / 2, 'it lets a follower fall far behind in xids');
 
@@ -51,11 +53,14 @@ run('a', 'ALTER EXTENSION raft_pg UPDATE', $_) foreach qw(postgres app);
 
 is(as_ann($_), '', "a stored OID is no obstacle to $_")
   foreach 'UPDATE note SET id = 2', 'ALTER TABLE note ALTER id TYPE bigint',
-  'ALTER TABLE note ADD luck float DEFAULT random()', 'VACUUM FULL note';
+  'ALTER TABLE note ADD luck float DEFAULT random()', 'VACUUM FULL note',
+  'ALTER TABLE memo RENAME editor TO reviser';
 like(as_ann($_), $refused, "a new value is refused in $_")
   foreach q{INSERT INTO note VALUES (3, 'ann'::regrole)},
   q{ALTER TABLE note ALTER author TYPE oid USING 'ann'::regrole},
-  q{INSERT INTO note VALUES (3, 'ann'::regrole); ALTER TABLE note ALTER id TYPE numeric};
+  q{INSERT INTO note VALUES (3, 'ann'::regrole); ALTER TABLE note ALTER id TYPE numeric},
+  'ALTER TABLE memo ALTER author TYPE oid',
+  'WITH moved AS (DELETE FROM note RETURNING author) INSERT INTO copy TABLE moved';
 as_ann('CREATE UNLOGGED TABLE draft AS TABLE note');
 like(as_ann('ALTER TABLE draft SET LOGGED'), $refused, 'it is refused from an unlogged table');
 is(everywhere('SELECT id FROM note'), 2, 'all nodes go on');

@@ -15,6 +15,7 @@
 #include "raft_pg.h"
 
 #include "access/relation.h"
+#include "access/table.h"
 #include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_partitioned_table.h"
@@ -28,8 +29,11 @@
 #include "replication/catalog/rows.h"
 #include "replication/catalog/upgrade.h"
 #include "replication/indexes/creators.h"
+#include "replication/roles/role_oids.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/capture.h"
+#include "replication/writeset/oid_columns.h"
+#include "replication/writeset/replicated_tables.h"
 #include "replication/writeset/uncaptured_writes.h"
 #include "server/log/log.h"
 #include "server/tables/format_0.h"
@@ -83,14 +87,20 @@ refuse_local(void)
 			 errhint("Execute the statement on the leader, in a transaction without that setting.")));
 }
 
+/* A RaftOidVisitor for values that a column gets by a change of its type. */
+static void
+note_converted(const List *oids, void *table)
+{
+	raft_role_oids_note(oids, RelationGetRelid((Relation) table), false);
+}
+
 /*
- * Refuses the changes if ALTER TABLE has converted a column from regrole (or another type that
- * contains OIDs of roles or databases) to a plain number, or the reverse, without rewriting the
- * table.  "old" is the column's former row of pg_attribute.  Only ordinary tables are checked, and
- * only if the old type still exists.
+ * Checks a column of an ordinary table whose type ALTER TABLE may have changed without a rewrite.
+ * "old" is the column's former row of pg_attribute.  Does nothing if the old type no longer exists.
  *
- * Each server has its own OIDs for roles, so without a rewrite the nodes would end up with
- * different values.
+ * Each server has its own OIDs for roles.  So we refuse the changes if the column is converted from
+ * regrole (or another type that contains OIDs of roles or databases) to a plain number, or the
+ * reverse.  If it is converted from another number to oid, we check its values like new ones.
  */
 static void
 check_conversion(RaftChanges *changes, Form_pg_attribute old)
@@ -99,13 +109,24 @@ check_conversion(RaftChanges *changes, Form_pg_attribute old)
 
 	if (!OidIsValid(type) || type == old->atttypid ||
 		get_rel_relkind(old->attrelid) != RELKIND_RELATION ||
-		!SearchSysCacheExists1(TYPEOID, ObjectIdGetDatum(old->atttypid)) ||
-		raft_type_has_oid_aliases(type) == raft_type_has_oid_aliases(old->atttypid))
+		!SearchSysCacheExists1(TYPEOID, ObjectIdGetDatum(old->atttypid)))
 		return;
 	foreach_ptr(const RaftFileChange, change, changes->relations)
 	{
 		if (change->oid == old->attrelid && change->file_source != change->oid)
 			return;
+	}
+	if (raft_type_has_oid_aliases(type) == raft_type_has_oid_aliases(old->atttypid))
+	{
+		if (changes->is_final && raft_is_replicated(old->attrelid) &&
+			!raft_codec_has_oids(raft_codec_make(old->atttypid)))
+		{
+			Relation	table = table_open(old->attrelid, AccessShareLock);
+
+			raft_column_visit_oids(table, old->attnum, note_converted, table);
+			table_close(table, NoLock);
+		}
+		return;
 	}
 	ereport(raft_changes_refuse(changes),
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

@@ -12,7 +12,6 @@
  */
 #include "replication/roles/role_oids.h"
 
-#include "catalog/objectaddress.h"
 #include "catalog/pg_largeobject.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
@@ -27,7 +26,6 @@
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 
 #define ASKED_ROLES		1024
@@ -42,14 +40,26 @@ struct RaftRoleOids
 	pg_atomic_uint32 asked[ASKED_ROLES];
 };
 
-/* The roles whose OIDs the current transaction stores, in TopTransactionContext. */
-static List *stored_roles = NIL;
+/* A role whose OID is in rows that the current transaction writes. */
+typedef struct WrittenRole
+{
+	Oid			role;
+	Oid			table;			/* for a partition, its topmost parent */
+	bool		is_stored;
+	bool		is_removed;		/* a committed row that has it is deleted */
+} WrittenRole;
 
-/* Likewise those in the committed rows that it updates or deletes. */
-static List *removed_roles = NIL;
+/* A column that the current transaction has added or altered. */
+typedef struct ChangedColumn
+{
+	Oid			table;
+	AttrNumber	column;
+	bool		is_added;
+} ChangedColumn;
 
-/* Likewise the ObjectAddress of each column that it has added or altered. */
-static List *altered_columns = NIL;
+/* Lists of these, in TopTransactionContext. */
+static List *written_roles = NIL;
+static List *changed_columns = NIL;
 
 /* Initializes a group's RaftRoleOids in shared memory. */
 static void
@@ -132,55 +142,89 @@ raft_role_key_was_dropped(const char *key)
 
 /* Is called at the end of the transaction. */
 static void
-forget_stored_roles(void)
+forget_lists(void)
 {
-	stored_roles = removed_roles = altered_columns = NIL;
+	written_roles = changed_columns = NIL;
 }
 
-void
-raft_role_oids_note(const List *oids, bool is_removed)
-{
-	List	  **roles = is_removed ? &removed_roles : &stored_roles;
-
-	foreach_oid(oid, oids)
-	{
-		MemoryContext context;
-
-		/* The syscache would keep an entry for each of millions of other values. */
-		if (!raft_role_oid_may_differ(oid) || list_member_oid(*roles, oid) ||
-			raft_catalog_object(AuthIdRelationId, oid, NULL) == NULL ||
-			raft_oid_names_other_object(oid))
-			continue;
-		raft_forget_at_xact_end(forget_stored_roles);
-		context = MemoryContextSwitchTo(TopTransactionContext);
-		*roles = lappend_oid(*roles, oid);
-		MemoryContextSwitchTo(context);
-	}
-}
-
-void
-raft_role_oids_note_column(Oid table, AttrNumber column)
+/* Appends a copy of an item to one of our lists, and returns that copy. */
+static void *
+remember(List **list, const void *item, Size size)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	ObjectAddress *address = palloc(sizeof(ObjectAddress));
 
-	ObjectAddressSubSet(*address, RelationRelationId, table, column);
-	raft_forget_at_xact_end(forget_stored_roles);
-	altered_columns = lappend(altered_columns, address);
+	raft_forget_at_xact_end(forget_lists);
+	*list = lappend(*list, memcpy(palloc(size), item, size));
 	MemoryContextSwitchTo(context);
+	return llast(*list);
 }
 
-Bitmapset *
-raft_role_oids_copied_columns(Relation table)
+/* Returns the WrittenRole for a value of type oid in a table, or NULL if that names no role. */
+static WrittenRole *
+written_role(Oid oid, Oid table)
 {
-	Bitmapset  *columns = bms_add_range(NULL, 1, RelationGetNumberOfAttributes(table));
-
-	foreach_ptr(const ObjectAddress, address, altered_columns)
+	if (!raft_role_oid_may_differ(oid))
+		return NULL;
+	foreach_ptr(WrittenRole, written, written_roles)
 	{
-		if (address->objectId == RelationGetRelid(table))
-			columns = bms_del_member(columns, address->objectSubId);
+		if (written->role == oid && written->table == table)
+			return written;
 	}
-	return columns;
+
+	/* The syscache would keep an entry for each of millions of other values. */
+	if (raft_catalog_object(AuthIdRelationId, oid, NULL) == NULL ||
+		raft_oid_names_other_object(oid))
+		return NULL;
+	return remember(&written_roles, &(WrittenRole) {.role = oid,.table = table},
+					sizeof(WrittenRole));
+}
+
+void
+raft_role_oids_note(const List *oids, Oid table, bool is_removed)
+{
+	foreach_oid(oid, oids)
+	{
+		WrittenRole *written = written_role(oid, table);
+
+		if (written == NULL)
+			continue;
+		written->is_stored |= !is_removed;
+		written->is_removed |= is_removed;
+	}
+}
+
+void
+raft_role_oids_note_column(Oid table, AttrNumber column, bool is_added)
+{
+	(void) remember(&changed_columns, &(ChangedColumn) {table, column, is_added},
+					sizeof(ChangedColumn));
+}
+
+bool
+raft_column_is_changed(Oid table, AttrNumber column, bool must_be_added)
+{
+	foreach_ptr(const ChangedColumn, changed, changed_columns)
+	{
+		if (changed->table == table && changed->column == column &&
+			(changed->is_added || !must_be_added))
+			return true;
+	}
+	return false;
+}
+
+/* Returns the roles whose OIDs the transaction brings into a table. */
+static List *
+stored_roles(void)
+{
+	List	   *roles = NIL;
+
+	/* A value that only moves to another row is nothing new, and version 1.0 has allowed any. */
+	foreach_ptr(const WrittenRole, written, written_roles)
+	{
+		if (written->is_stored && !written->is_removed && !is_exempt(written->role))
+			roles = list_append_unique_oid(roles, written->role);
+	}
+	return roles;
 }
 
 /* Raises an ERROR if a running member has other OIDs for these roles, or other roles with them. */
@@ -216,14 +260,11 @@ raft_role_oids_describe(void)
 	List	   *unknown = NIL;
 	List	   *records = NIL;
 
-	if (stored_roles == NIL || !raft_has_version_1_1())
+	if (written_roles == NIL || !raft_has_version_1_1())
 		return NIL;
 	group = raft_group_require_data("COMMIT");
-	foreach_oid(role, stored_roles)
+	foreach_oid(role, stored_roles())
 	{
-		/* A value that only moves to another row is nothing new, and version 1.0 has allowed any. */
-		if (is_exempt(role) || list_member_oid(removed_roles, role))
-			continue;
 		if (pg_atomic_read_u32(&group->role_oids->asked[role % ASKED_ROLES]) != role)
 			unknown = lappend_oid(unknown, role);
 		records = lappend(records, raft_record_make(RAFT_RECORD_ROLE_OID, raft_role_key(role, NULL),

@@ -15,7 +15,6 @@
 #include "nodes/pg_list.h"
 #include "server/group/group.h"
 #include "server/tables/role_keys.h"
-#include "utils/relcache.h"
 
 /* A query for the columns "oid" and "key" of a server's roles. */
 #define RAFT_ROLE_OIDS_SQL \
@@ -38,19 +37,21 @@ extern void raft_role_key_note_drop(const char *key);
 extern bool raft_role_key_was_dropped(const char *key);
 
 /*
- * Takes note of the roles among these values of type oid, which the current transaction stores.
- * With is_removed, they are from a committed row that it updates or deletes instead.
+ * Takes note of the roles among these values of type oid, which the current transaction stores in a
+ * table.  With is_removed, they are from a committed row that it deletes there, perhaps to insert it
+ * with another key.  For a partition, pass its topmost parent.
  */
-extern void raft_role_oids_note(const List *oids, bool is_removed);
-
-/* Records that the current transaction has added or altered a column. */
-extern void raft_role_oids_note_column(Oid table, AttrNumber column);
-
-/* Returns the numbers of a table's other columns, whose values a rewrite has only copied. */
-extern Bitmapset *raft_role_oids_copied_columns(Relation table);
+extern void raft_role_oids_note(const List *oids, Oid table, bool is_removed);
 
 /*
- * Returns records of these roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a
+ * The first of these records that the current transaction has added or altered a column.  The second
+ * returns true if it has.  DDL stores no new values in any other column.
+ */
+extern void raft_role_oids_note_column(Oid table, AttrNumber column, bool is_added);
+extern bool raft_column_is_changed(Oid table, AttrNumber column, bool must_be_added);
+
+/*
+ * Returns records of the noted roles for the transaction's entry, or NIL.  Raises ERROR 55000 if a
  * running member has other OIDs.
  */
 extern List *raft_role_oids_describe(void);

@@ -10,23 +10,20 @@
  */
 #include "replication/snapshot/role_oids.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "replication/roles/role_oids.h"
 #include "replication/snapshot/source_connection.h"
+#include "replication/writeset/oid_columns.h"
 #include "replication/writeset/replicated_tables.h"
-#include "replication/writeset/values.h"
 #include "server/instance/node_label.h"
 #include "server/net/ask_databases.h"
 #include "server/tables/table.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
-#include "utils/snapmgr.h"
 
 /* A role as the source has it. */
 typedef struct SourceRole
@@ -36,38 +33,20 @@ typedef struct SourceRole
 	bool		is_stored;		/* does a table have that OID? */
 } SourceRole;
 
-/* Sets is_stored for the roles in the hash table that a column of a table names. */
+/* A RaftOidVisitor that sets is_stored for these roles in a hash table. */
 static void
-search_column(Relation table, AttrNumber column, const RaftCodec *codec, HTAB *roles)
+mark_roles(const List *oids, void *roles)
 {
-	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	SysScanDesc scan = systable_beginscan(table, InvalidOid, false, snapshot, 0, NULL);
-	MemoryContext context = raft_context_create("raft_pg row");
-	HeapTuple	row;
-
-	while (HeapTupleIsValid(row = systable_getnext(scan)))
+	foreach_oid(oid, oids)
 	{
-		MemoryContext outer = MemoryContextSwitchTo(context);
-		bool		is_null;
-		Datum		value = heap_getattr(row, column, RelationGetDescr(table), &is_null);
+		SourceRole *role = hash_search(roles, &oid, HASH_FIND, NULL);
 
-		foreach_oid(oid, is_null ? NIL : raft_value_oids(codec, value))
-		{
-			SourceRole *role = hash_search(roles, &oid, HASH_FIND, NULL);
-
-			if (role != NULL)
-				role->is_stored = true;
-		}
-		MemoryContextSwitchTo(outer);
-		MemoryContextReset(context);
-		CHECK_FOR_INTERRUPTS();
+		if (role != NULL)
+			role->is_stored = true;
 	}
-	MemoryContextDelete(context);
-	systable_endscan(scan);
-	UnregisterSnapshot(snapshot);
 }
 
-/* Does that for all columns of all replicated tables that can contain values of type oid. */
+/* Does that for the values of type oid in all replicated tables. */
 static void
 search_tables(HTAB *roles)
 {
@@ -82,14 +61,8 @@ search_tables(HTAB *roles)
 			continue;
 		context = raft_context_enter("raft_pg table");
 		table = table_open(class->oid, AccessShareLock);
-		for (int i = 0; i < RelationGetNumberOfAttributes(table); i++)
-		{
-			Form_pg_attribute column = TupleDescAttr(RelationGetDescr(table), i);
-			const RaftCodec *codec = column->attisdropped ? NULL : raft_codec_make(column->atttypid);
-
-			if (codec != NULL && raft_codec_has_oids(codec))
-				search_column(table, column->attnum, codec, roles);
-		}
+		for (int i = 1; i <= RelationGetNumberOfAttributes(table); i++)
+			raft_column_visit_oids(table, (AttrNumber) i, mark_roles, roles);
 		table_close(table, AccessShareLock);	/* there may be more tables than locks */
 		raft_context_leave(context);
 	}

@@ -35,6 +35,7 @@
 #include "access/htup_details.h"
 #include "access/tableam.h"
 #include "access/xact.h"
+#include "catalog/partition.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/order/pressure.h"
@@ -141,6 +142,8 @@ typedef struct Source
 	 */
 	RaftTids	unsent;
 
+	/* For note_role_oids(); set only if the table has values of type oid. */
+	Oid			root;			/* the table, or a partition's topmost parent */
 	Bitmapset  *copied_columns; /* of a rewritten table: those that have no new values */
 
 	RaftOutput *output;
@@ -393,14 +396,15 @@ note_role_oids(const Source *source, RaftRowOperation operation, const Version *
 	bool		is_removed = version == &source->old;
 	bool		has_old = operation == RAFT_ROW_UPDATED || operation == RAFT_ROW_SUCCESSOR;
 
-	if (is_removed && raft_is_current_xid(HeapTupleHeaderGetRawXmin(version->tuple.t_data)))
+	if (is_removed && (operation == RAFT_ROW_REPLACED ||
+					   raft_is_current_xid(HeapTupleHeaderGetRawXmin(version->tuple.t_data))))
 		return;
 	for (int i = 0; i < descriptor->natts; i++)
 	{
 		if (raft_column_is_sent(TupleDescAttr(descriptor, i)) && !version->nulls[i] &&
 			!(has_old && source->same[i]) && !bms_is_member(i + 1, source->copied_columns))
 			raft_role_oids_note(raft_value_oids(source->layout->codecs[i], version->values[i]),
-								is_removed);
+								source->root, is_removed);
 	}
 }
 
@@ -627,7 +631,13 @@ send_all(Source *source)
 	CommandCounterIncrement();
 	if (source->layout->has_oids && source->writes->is_rewritten &&
 		!raft_relation_is_written(RelationGetRelid(source->table)))
-		source->copied_columns = raft_role_oids_copied_columns(source->table);
+	{
+		for (int i = 1; i <= RelationGetNumberOfAttributes(source->table); i++)
+		{
+			if (!raft_column_is_changed(RelationGetRelid(source->table), (AttrNumber) i, false))
+				source->copied_columns = bms_add_member(source->copied_columns, i);
+		}
+	}
 	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	scan = raft_beginscan(source->table, snapshot);
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
@@ -704,6 +714,9 @@ begin_source(Source *source, Relation table, const RaftTableWrites *writes, Raft
 	source->layout = raft_layout_of(table);
 	if (source->layout->has_oid_aliases)
 		raft_output_roles_position(output);
+	if (source->layout->has_oids)
+		source->root = llast_oid(lcons_oid(table->rd_id, table->rd_rel->relispartition ?
+										   get_partition_ancestors(table->rd_id) : NIL));
 	if (source->layout->needs_settings)
 		source->settings = raft_index_settings_get(&source->layout->needs);
 	source->is_emptied = raft_is_current_xid(writes->truncated);

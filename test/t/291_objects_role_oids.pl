@@ -75,6 +75,9 @@ is(as_clerk("INSERT INTO note (id, author) VALUES (3, $early)"),
 $cluster->start_again($odd);
 ok(await_log($odd, $differs), 'that member stops with a clear error');
 is($cluster->value($odd, 'SELECT count(*) FROM note WHERE id = 3'), 0, 'it does not show the row');
+ok( $cluster->wait_until(
+		'the refusal', sub { as_clerk("INSERT INTO note (author) VALUES ($early)") =~ $refused }),
+	'the leader refuses that OID again');
 like($cluster->error($odd, "SELECT raft_repair('$leader')"),
 	$differs, 'a repair does not hide the difference');
 

@@ -19,6 +19,7 @@
 #include "replication/roles/other_logs.h"
 #include "replication/roles/records.h"
 #include "server/group/shared.h"
+#include "server/group/status.h"
 #include "server/instance/node_label.h"
 #include "server/net/ask.h"
 #include "server/tables/table.h"
@@ -35,9 +36,10 @@ struct RaftRoleOids
 {
 	/*
 	 * The roles about which the leader has asked, in a direct-mapped array.  Without it, each new
-	 * session would wait for a member that is silent.
+	 * session would wait for a member that is silent.  The upper 32 bits are count_streams() at
+	 * that time, so that we ask again when such a member is back.
 	 */
-	pg_atomic_uint32 asked[ASKED_ROLES];
+	pg_atomic_uint64 asked[ASKED_ROLES];
 };
 
 /* A role whose OID is in rows that the current transaction writes. */
@@ -68,7 +70,7 @@ shmem_init(void *memory)
 	RaftRoleOids *oids = memory;
 
 	for (int i = 0; i < ASKED_ROLES; i++)
-		pg_atomic_init_u32(&oids->asked[i], InvalidOid);
+		pg_atomic_init_u64(&oids->asked[i], InvalidOid);
 }
 
 /* Empties it for another database. */
@@ -253,19 +255,34 @@ ask_members(RaftGroup *group, const List *roles)
 				 errhint("Use type regrole, or replace that node's server by an empty one, which takes the leader's OIDs.")));
 }
 
+/* Returns how many streams the group's node worker has opened. */
+static uint64
+count_streams(RaftGroup *group)
+{
+	RaftGroupLinks links;
+	uint64		n = 0;
+
+	raft_group_get_links(group, &links);
+	for (int i = 0; i < links.n; i++)
+		n += links.of[i].connects;
+	return n;
+}
+
 List *
 raft_role_oids_describe(void)
 {
 	RaftGroup  *group;
+	uint64		stamp;
 	List	   *unknown = NIL;
 	List	   *records = NIL;
 
 	if (written_roles == NIL || !raft_has_version_1_1())
 		return NIL;
 	group = raft_group_require_data("COMMIT");
+	stamp = count_streams(group) << 32;
 	foreach_oid(role, stored_roles())
 	{
-		if (pg_atomic_read_u32(&group->role_oids->asked[role % ASKED_ROLES]) != role)
+		if (pg_atomic_read_u64(&group->role_oids->asked[role % ASKED_ROLES]) != (stamp | role))
 			unknown = lappend_oid(unknown, role);
 		records = lappend(records, raft_record_make(RAFT_RECORD_ROLE_OID, raft_role_key(role, NULL),
 													psprintf("%u", role)));
@@ -273,7 +290,7 @@ raft_role_oids_describe(void)
 	if (unknown != NIL)
 		ask_members(group, unknown);
 	foreach_oid(role, unknown)
-		pg_atomic_write_u32(&group->role_oids->asked[role % ASKED_ROLES], role);
+		pg_atomic_write_u64(&group->role_oids->asked[role % ASKED_ROLES], stamp | role);
 	return records == NIL ? NIL : raft_other_logs_describe(records, MyDatabaseId);
 }
 

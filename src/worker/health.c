@@ -94,9 +94,9 @@ raft_node_observe_applier(RaftNode *node)
 	/* Read this after the barrier, so that it reflects the unbuilt indexes of all visible entries. */
 	indexes = raft_group_index_health(node->group);
 
-	/* Version 1.0 knows no other health for a member that is only to lead if no other one can. */
+	/* Version 1.0 knows no other health for a member that works, but is not to lead yet. */
 	if (node->is_ahead_in_xids)
-		indexes = Max(indexes, RAFT_INDEX_FAILED);
+		indexes = RAFT_INDEXING;
 
 	/* the log indexes reported to the core must never decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));

@@ -34,6 +34,9 @@ choose_target(RaftNode *node, TransactionId own)
 		const RaftPeerStatus *peer = &node->status.peers[i];
 		TransactionId next = raft_links_next_xid(&node->links, peer->id);
 
+		/* A leader also waits for a member that is absent. */
+		if (!TransactionIdIsValid(next) && raft_member_may_lead(peer->flags))
+			lowest = Min(lowest, 0);
 		if (!TransactionIdIsValid(next))
 			continue;
 		if (raft_member_may_lead(peer->flags))
@@ -65,12 +68,12 @@ void
 raft_node_compare_xids(RaftNode *node)
 {
 	RaftGroup  *group = node->group;
+	TransactionId own = raft_announced_xid(group);
+	TransactionId target = InvalidTransactionId;
 
-	/* The counter is the server's, and the other groups follow the main group's leader. */
-	TransactionId own =
-		raft_main_group(group) == group ? raft_announced_xid(group) : InvalidTransactionId;
-	TransactionId target = TransactionIdIsValid(own) ? choose_target(node, own) : own;
-
+	/* The counter is the server's, so one worker is enough for all groups that follow one leader. */
+	if (TransactionIdIsValid(own) && raft_main_group(group) == group)
+		target = choose_target(node, own);
 	node->is_ahead_in_xids = node->role != RAFT_LEADER && is_ahead_of_most(node, own);
 	raft_group_set_xid_target(group, target);
 	if (TransactionIdIsValid(target) &&

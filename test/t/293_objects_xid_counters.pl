@@ -81,11 +81,20 @@ is(everywhere('SELECT count(*) FROM outbox'), 1, 'that member applies meanwhile'
 cmp_ok(next_xid('a'), '<', $far / 2, 'the leader does not pass it');
 $cluster->becomes('b', 'SELECT count(*) FROM raft_barrier()', 1, 'the one ahead serves reads');
 like(
-	error_of('a', q{SELECT raft_transfer_leadership('b')})->{D},
+	error_of('a', q{SELECT raft_transfer_leadership('b', '1s')})->{D},
 	qr/"b" is far ahead in transaction ids/,
 	'the one ahead does not get the leadership yet');
 
+$cluster->crash('a');
+my $leader = $cluster->wait_leader(qw(b c));
+is($leader, 'c', 'nor does it get it in a failover');
 $stop{c}->clear('xids_background');
+$stop{a}->set('xids_background', 'wait');
+$cluster->start_again('a');
+$stop{a}->wait_reached('xids_background');
+cmp_ok(next_xid('c'), '<', $far / 2, 'the leader does not leave an absent member behind');
+
+$stop{a}->clear('xids_background');
 ok(come_near(qw(b a c)), 'all catch up with a follower');
 is($cluster->lead('b'), 'b', 'then it can lead');
 write_row('b');
@@ -114,7 +123,6 @@ like(
 	'a node says why it applies nothing');
 $cluster->crash('b');
 
-my $leader;
 $cluster->wait_until(
 	'an election',
 	sub {

@@ -144,9 +144,9 @@ typedef enum RaftRole
 typedef enum RaftHealth
 {
 	RAFT_HEALTHY = 0,
-	RAFT_INDEX_FAILED = 1,		/* its host has failed to build an index of a table, or is the
-								 * second choice for another reason */
-	RAFT_INDEXING = 2,			/* its host is still building such an index */
+	RAFT_INDEX_FAILED = 1,		/* its host has failed to build an index of a table */
+	RAFT_INDEXING = 2,			/* its host is still building such an index, or is not ready to
+								 * lead for another passing reason */
 	RAFT_LAGGING = 3,			/* entries wait longer than settings.max_replay_lag */
 	RAFT_UNAVAILABLE = 4,		/* its host could not serve clients, whatever it has applied */
 	RAFT_STUCK = 5				/* the next entry fails again and again */

@@ -430,6 +430,7 @@ catch_up(RaftGroup *group, uint64 id, bool is_recent)
 		if (!has_room_for_step() || !consume_up_to(next + RAFT_XID_STEP))
 			return false;
 		raft_group_set_xid_state(group, RAFT_XIDS_CATCHING_UP);
+		raft_shared->catching_up = group;
 		if (step == 0)
 			ereport(LOG,
 					(errmsg("using up %u transaction ids to catch up with the Raft group",

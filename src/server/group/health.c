@@ -50,7 +50,7 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 						 (unsigned long long) (status->last - peer->match));
 	else if (status->no_successor && peer->is_ready && peer->health < RAFT_INDEXING)
 		appendStringInfoString(text, "would have no majority without the leader.");
-	else if (peer->health == RAFT_INDEX_FAILED &&
+	else if (peer->health == RAFT_INDEXING &&
 			 raft_xid_is_far_ahead(next_xid, raft_next_xid_unlocked()))
 		appendStringInfoString(text, "is far ahead in transaction ids, until the others catch up.");
 	else if (peer->health == RAFT_INDEXING || peer->health == RAFT_INDEX_FAILED)

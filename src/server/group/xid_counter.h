@@ -12,7 +12,7 @@
 #ifndef RAFT_GROUP_XID_COUNTER_H
 #define RAFT_GROUP_XID_COUNTER_H
 
-#include "server/group/group.h"
+#include "server/group/shared.h"
 #include "util/pg_private.h"
 
 /* Using up so many xids takes about a second, and writes 64 MB each of WAL and of pg_subtrans. */
@@ -26,6 +26,12 @@
 static inline TransactionId
 raft_announced_xid(RaftGroup *group)
 {
+	RaftGroup  *other = raft_shared->catching_up;
+
+	/* The log of an idle group does not show that the server is behind. */
+	if (other != NULL && other->state == RAFT_GROUP_RUNNING &&
+		raft_group_xid_state(other) == RAFT_XIDS_CATCHING_UP)
+		return InvalidTransactionId;
 	return raft_group_xid_state(group) == RAFT_XIDS_IN_STEP && !raft_xids_are_exhausted() ?
 		raft_next_xid_unlocked() : InvalidTransactionId;
 }

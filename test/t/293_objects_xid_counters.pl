@@ -88,13 +88,11 @@ like(
 $cluster->crash('a');
 my $leader = $cluster->wait_leader(qw(b c));
 is($leader, 'c', 'nor does it get it in a failover');
+my $before = next_xid('c');
 $stop{c}->clear('xids_background');
-$stop{a}->set('xids_background', 'wait');
+isnt(error('c', q{SELECT raft_transfer_leadership('b', '3s')}), '', 'nor as the only successor');
+cmp_ok(next_xid('c') - $before, '<', 1.5 * $step, 'the leader waits for an absent member');
 $cluster->start_again('a');
-$stop{a}->wait_reached('xids_background');
-cmp_ok(next_xid('c'), '<', $far / 2, 'the leader does not leave an absent member behind');
-
-$stop{a}->clear('xids_background');
 ok(come_near(qw(b a c)), 'all catch up with a follower');
 is($cluster->lead('b'), 'b', 'then it can lead');
 write_row('b');

@@ -546,7 +546,7 @@ raft_next_xid_unlocked(void)
 	return XidFromFullTransactionId(raft_counters->nextXid);
 }
 
-/* Returns true if the next xid has reached xidStopLimit.  Compares as GetNewTransactionId() does. */
+/* Returns true if the next xid has reached xidStopLimit, by GetNewTransactionId()'s comparison. */
 bool
 raft_xids_are_exhausted(void)
 {
@@ -556,7 +556,7 @@ raft_xids_are_exhausted(void)
 /*
  * raft_consume_xids() does not let the oldest xid of the server get older than this.  With default
  * settings, that is below vacuum_failsafe_age.  But the xid must get old enough for autovacuum to
- * freeze it, and autovacuum_freeze_max_age can be 2 billion.  PostgreSQL warns from 2.107 billion on.
+ * freeze it, and autovacuum_freeze_max_age can be 2 billion.  PostgreSQL warns at 2.107 billion.
  */
 #define MAX_XID_AGE		((uint32) Max(1500000000, autovacuum_freeze_max_age + 100000000))
 

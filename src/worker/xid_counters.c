@@ -26,7 +26,7 @@ choose_target(RaftNode *node, TransactionId own)
 	int64		lowest = PG_INT32_MAX;
 	int64		missing;
 
-	/* All measure from the leader's counter, or three members could chase each other in a circle. */
+	/* All measure from the leader's counter, or three could chase each other in a circle. */
 	if (!TransactionIdIsValid(base))
 		base = own;
 	for (int i = 0; i < node->status.n_peers; i++)
@@ -71,7 +71,7 @@ raft_node_compare_xids(RaftNode *node)
 	TransactionId own = raft_announced_xid(group);
 	TransactionId target = InvalidTransactionId;
 
-	/* The counter is the server's, so one worker is enough for all groups that follow one leader. */
+	/* The counter is the server's, so the main group's worker is enough. */
 	if (TransactionIdIsValid(own) && raft_main_group(group) == group)
 		target = choose_target(node, own);
 	node->is_ahead_in_xids = node->role != RAFT_LEADER && is_ahead_of_most(node, own);

@@ -40,7 +40,8 @@ sub freeze
 
 	foreach my $name (@names)
 	{
-		run($name, 'SET raft_pg.local_writes = on; VACUUM FREEZE', $_) foreach qw(postgres idle template0 template1);
+		run($name, 'SET raft_pg.local_writes = on; VACUUM FREEZE', $_)
+		  foreach qw(postgres idle template0 template1);
 	}
 	return;
 }

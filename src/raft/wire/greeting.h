@@ -20,9 +20,9 @@
  * Hello:
  *		 0	uint16	protocol version
  *
- * Between frames, the caller may send a keepalive.  It is a message of one byte, and so shorter than
- * any frame.  The same goes for a message of one uint64, by which the caller says up to which index
- * its log is both durable and committed.
+ * Between frames, the caller may send a keepalive.  It is a message of one byte, and so shorter
+ * than any frame.  The same goes for a message of one uint64, by which the caller says up to which
+ * index its log is both durable and committed.
  *
  * The recipient answers with the keepalive's byte, and from version 1.1 on a uint32: its server's
  * next xid, or 0.

@@ -18,7 +18,7 @@
 /* Describes this module's part of a group's shared memory. */
 extern const RaftGroupPart raft_xids_part;
 
-/* Sets that part up from the row of raft.applied.  The applier calls this after raft_xids_resume(). */
+/* Sets that part up from raft.applied.  The applier calls this after raft_xids_resume(). */
 extern void raft_xids_load(RaftGroup *group, const RaftApplied *applied);
 
 /* Records that an entry's transaction has asked for its id. */
@@ -58,8 +58,8 @@ extern void raft_xids_show(uint64 id);
 
 /*
  * Call this before SQL learns that all ids below "bound" are used, from an MVCC snapshot.  Pass 0
- * before it sees the xmin of rows that this node may have stored as a follower.  On the leader, this
- * makes sure that no later leader gives out such an id, for which it may commit an entry.
+ * before it sees the xmin of rows that this node may have stored as a follower.  On the leader,
+ * this makes sure that no later leader gives out such an id, for which it may commit an entry.
  */
 extern void raft_xids_show_bound(uint64 bound);
 

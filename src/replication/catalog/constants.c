@@ -213,10 +213,10 @@ raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
 		Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
 		Datum		value = fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen);
 		const RaftCodec *codec = codec_if_varying(ARR_ELEMTYPE(missing));
+		List	   *oids = raft_value_oids(raft_codec_make(ARR_ELEMTYPE(missing)), value);
 
-		if (raft_column_is_changed(column->attrelid, column->attnum, true))
-			raft_role_oids_note(raft_value_oids(raft_codec_make(ARR_ELEMTYPE(missing)), value),
-								column->attrelid, false);
+		if (oids != NIL && raft_column_is_changed(column->attrelid, column->attnum, true))
+			raft_role_oids_note(oids, column->attrelid, false);
 		if (codec != NULL)
 		{
 			raft_role_columns_note(column->attrelid, codec);

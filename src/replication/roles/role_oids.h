@@ -38,14 +38,14 @@ extern bool raft_role_key_was_dropped(const char *key);
 
 /*
  * Takes note of the roles among these values of type oid, which the current transaction stores in a
- * table.  With is_removed, they are from a committed row that it deletes there, perhaps to insert it
- * with another key.  For a partition, pass its topmost parent.
+ * table.  With is_removed, they are from a committed row that it deletes there, perhaps to insert
+ * it with another key.  For a partition, pass its topmost parent.
  */
 extern void raft_role_oids_note(const List *oids, Oid table, bool is_removed);
 
 /*
- * The first of these records that the current transaction has added or altered a column.  The second
- * returns true if it has.  DDL stores no new values in any other column.
+ * The first of these records that the current transaction has added or altered a column.  The
+ * second returns true if it has.  DDL stores no new values in any other column.
  */
 extern void raft_role_oids_note_column(Oid table, AttrNumber column, bool is_added);
 extern bool raft_column_is_changed(Oid table, AttrNumber column, bool must_be_added);

@@ -14,6 +14,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "miscadmin.h"
+#include "replication/order/apply_state.h"
 #include "replication/roles/role_oids.h"
 #include "replication/snapshot/source_connection.h"
 #include "replication/writeset/oid_columns.h"
@@ -128,12 +129,15 @@ find_stored_role(RaftAnswer *answer, void *argument)
 static bool
 is_stored_elsewhere(Oid role)
 {
-	List	   *databases = list_delete_oid(raft_replicated_databases(), MyDatabaseId);
-	RaftAnswer *answers = raft_ask_databases(databases, find_stored_role, psprintf("%u", role), 1, 0);
+	const char *argument = psprintf("%u", role);
 
-	for (int i = 0; i < list_length(databases); i++)
+	foreach_oid(database, raft_replicated_databases())
 	{
-		if (answers[i].n_rows > 0)
+		RaftGroup  *group = raft_group_find(database);
+
+		/* Two snapshot workers must not wait for each other's locks.  This also leaves out ours. */
+		if ((group == NULL || raft_applying_worker(group) != RAFT_WORKER_SNAPSHOT) &&
+			raft_ask_databases(list_make1_oid(database), find_stored_role, argument, 1, 0)->n_rows)
 			return true;
 	}
 	return false;
@@ -145,8 +149,8 @@ raft_snapshot_check_role_oids(const List *roles)
 	foreach_ptr(const SourceRole, role, raft_has_version_1_1() ? select_roles(roles, true) : NIL)
 	{
 		/* The Raft snapshot may have dropped the role that was in the way. */
-		if (raft_role_oid_differs(role->key, role->oid) && !raft_oid_names_other_object(role->oid) &&
-			!is_stored_elsewhere(role->oid))
+		if (raft_role_oid_differs(role->key, role->oid) &&
+			!raft_oid_names_other_object(role->oid) && !is_stored_elsewhere(role->oid))
 			raft_role_oid_report(role->key, role->oid);
 	}
 }

@@ -20,8 +20,8 @@
 extern List *raft_snapshot_differing_roles(bool keeps_known);
 
 /*
- * Raises ERROR 55000 if a replicated table has the OID of one of these roles, unless another database
- * of this server has it already.
+ * Raises ERROR 55000 if a replicated table has the OID of one of these roles, unless another
+ * database of this server has it already.
  */
 extern void raft_snapshot_check_role_oids(const List *roles);
 

@@ -654,6 +654,7 @@ typedef struct RaftPeerStatus
 	uint32_t	inflight;		/* unanswered appends */
 	bool		lost;			/* it has lost durable entries and no longer counts */
 	bool		keeps_up;		/* it is behind by less than an election timeout, and could vote */
+	bool		is_silent;		/* we have led for an election timeout without hearing from it */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
 	uint64_t	priority;		/* the peer's RaftSettings.priority */
 	RaftIndex	applied;		/* its applied index, from its last answer */

@@ -189,20 +189,29 @@ raft_confchange_is_under_way(const RaftConfig *active)
 	return false;
 }
 
+/* Returns the leader's status of a member, or NULL for the leader itself. */
+static const RaftPeerStatus *
+find_peer(const RaftStatus *leader, const RaftMemberInfo *member)
+{
+	for (uint32_t i = 0; i < leader->n_peers; i++)
+		if (leader->peers[i].id == member->id)
+			return &leader->peers[i];
+	return NULL;
+}
+
 /* Returns true if this member is to become a voter, and is close enough behind the leader. */
 static bool
 may_vote(const RaftStatus *leader, const RaftMemberInfo *member)
 {
-	for (uint32_t i = 0; i < leader->n_peers; i++)
-		if (leader->peers[i].id == member->id)
-			return (member->flags & RAFT_MEMBER_JOINING) != 0 && leader->peers[i].keeps_up;
-	return (member->flags & RAFT_MEMBER_JOINING) != 0;
+	const RaftPeerStatus *peer = find_peer(leader, member);
+
+	return (member->flags & RAFT_MEMBER_JOINING) != 0 && (peer == NULL || peer->keeps_up);
 }
 
 /*
  * Returns true if the joint configuration can follow now.  A future voter need not wait for a
  * slower one.  But that configuration cannot put off a removal, so then enough must take the
- * leavers' places.
+ * places of the leavers that still count.
  */
 static bool
 may_enter_joint(const RaftStatus *leader, const RaftMembers *active)
@@ -213,9 +222,10 @@ may_enter_joint(const RaftStatus *leader, const RaftMembers *active)
 
 	for (const RaftMemberInfo *member = active->item; member < active->item + active->n; member++)
 	{
-		bool		is_lost = false;
+		const RaftPeerStatus *peer = find_peer(leader, member);
+		bool		is_lost = peer != NULL && peer->is_silent;
 
-		/* A member whose name a later one has taken has lost its log, and counts for nothing. */
+		/* A member whose name a later one has taken has lost its log. */
 		for (const RaftMemberInfo *later = member + 1; later < active->item + active->n; later++)
 			is_lost = is_lost || has_same_name(member, later);
 		ready += may_vote(leader, member);

@@ -307,6 +307,11 @@ change_promotes_each(Sim *sim)
 	swap.item[1].flags |= RAFT_MEMBER_LEAVING;
 	sim_check(sim, !raft_confchange_advance(status, &swap, &next), "one voter replaces two");
 
+	solo_hear_only(&group.solo, solo_ack(2, status->term, status->last));
+	for (int round = 0; round < 2; round++)
+		replicate_to(&group, 1 << 2 | 1 << 4);
+	sim_check(sim, raft_confchange_advance(status, &swap, &next), "a dead voter holds it up");
+
 	sim_check(sim, raft_confchange_advance(status, &group.members, &next) &&
 			  next.item[2].flags == O && next.item[3].flags == V &&
 			  next.item[4].flags == (L | RAFT_MEMBER_JOINING), "the fast one does not vote alone");

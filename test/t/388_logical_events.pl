@@ -118,6 +118,21 @@ my %deleted = map { $_->[1] => 1 } RaftEvents::resume([ @$had[ 0 .. 499 ] ], $ag
 is(scalar keys %deleted,
 	1000, 'a consumer misses no deletion if it resumes on a node with another order of rows');
 
+# --- large values of a table without a key ---
+
+writer()->run(
+	q{CREATE TABLE picture (name int UNIQUE, views int, body text)},
+	q{ALTER TABLE picture ALTER body SET STORAGE EXTERNAL},
+	q{INSERT INTO picture SELECT g, 0, repeat('x', CASE WHEN g <= 500 THEN 5000 ELSE 500 END)
+		FROM generate_series(1, 4000) g});
+my $index = $cluster->value($leader, 'SELECT raft_barrier()');
+writer()->run('UPDATE picture SET views = 1 WHERE name <= 500');
+cmp_ok($cluster->value($leader, "SELECT sum(length(command)) FROM raft.log WHERE index > $index"),
+	'<', 100_000, 'a net effect has no unchanged large values');
+$cluster->becomes([$first], 'SELECT sum(length(body)) FROM picture WHERE views = 1',
+	2_500_000, 'a follower keeps them');
+writer()->run('DROP TABLE picture');
+
 # --- which positions are the same on the next leader ---
 
 $cluster->define(

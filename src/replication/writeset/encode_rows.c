@@ -497,23 +497,37 @@ send_row(Source *source, RaftRowOperation operation, Version *version)
  *
  * The new version may then collide with a row that is changed later, even in its key.  The applier
  * tolerates that until the table's rows end (raft_inserter_recheck(), raft_search_skip_new_rows()), so no
- * table header with other settings may come between.  The consumer of a follower's logical slot would not
- * tolerate it at all.
+ * table header with other settings may come between.
  */
 static bool
-keeps_large_values(const Source *source)
+keeps_large_values(Source *source)
 {
 	TupleDesc	descriptor = RelationGetDescr(source->table);
+	const RaftLayout *layout = source->layout;
+	bool		may_collide = bms_is_member(0, layout->constrained);
 	Size		size = 0;
 
-	if (raft_keeps_events() || source->writes->settings_vary)
+	if (source->writes->settings_vary)
 		return false;
 	for (int i = 0; i < descriptor->natts; i++)
 	{
 		if (source->same[i] && !source->new.nulls[i] && TupleDescAttr(descriptor, i)->attlen == -1)
 			size += toast_datum_size(source->new.values[i]);
+		may_collide |= !source->same[i] && bms_is_member(i + 1, layout->constrained);
 	}
-	return raft_reaches(size, KEPT_BYTES);
+	if (!raft_reaches(size, KEPT_BYTES))
+		return false;
+	if (!raft_keeps_events())
+		return true;
+
+	/*
+	 * The consumer of a follower's logical slot would tolerate no collision.  And among events,
+	 * followers search for each replaced row by itself, which must not cost more than the values.
+	 */
+	return !may_collide && raft_has_version_1_1() &&
+		raft_search_cost(source->table, layout->search_index, layout->key,
+						 &source->old.tuple,
+						 RelationGetNumberOfBlocks(source->table)) <= size / KEPT_BYTES;
 }
 
 /*

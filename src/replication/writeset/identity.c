@@ -215,10 +215,10 @@ add_columns(Bitmapset *columns, Relation index)
 }
 
 Bitmapset *
-raft_identity_unique_columns(Relation table, const Bitmapset *key, bool *allows_duplicates)
+raft_identity_unique_columns(Relation table, bool *allows_duplicates)
 {
 	List	   *indexes = RelationGetIndexList(table);
-	Bitmapset  *columns = bms_copy(key);
+	Bitmapset  *columns = NULL;
 
 	*allows_duplicates = true;
 	foreach_oid(oid, indexes)

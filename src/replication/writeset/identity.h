@@ -25,14 +25,13 @@ extern Bitmapset *raft_identity_columns(Relation table, bool *is_unique);
 extern Bitmapset *raft_identity_index_columns(Oid oid);
 
 /*
- * Returns the attribute numbers of the columns in "key" and of those that any unique or exclusion
- * index uses as key columns, in expressions or in its predicate; 0 stands for the whole row.  An
- * update that changes none of these columns cannot collide with another row.
+ * Returns the attribute numbers of the columns that any unique or exclusion index uses as key
+ * columns, in expressions or in its predicate; 0 stands for the whole row.  An update that changes
+ * none of these columns cannot collide with another row.
  *
  * Sets *allows_duplicates to true if the table has no unique or exclusion index at all.
  */
-extern Bitmapset *raft_identity_unique_columns(Relation table, const Bitmapset *key,
-											   bool *allows_duplicates);
+extern Bitmapset *raft_identity_unique_columns(Relation table, bool *allows_duplicates);
 
 /*
  * Returns true if the current transaction may have added an index or a NOT NULL constraint to the

@@ -75,7 +75,8 @@ look_up(RaftLayout *layout, Relation table)
 	layout->key = raft_identity_columns(table, &layout->has_unique_key);
 	if (!layout->has_unique_key)
 		layout->search_index = raft_best_index(table, layout->key);
-	layout->unique = raft_identity_unique_columns(table, layout->key, &layout->has_successors);
+	layout->constrained = raft_identity_unique_columns(table, &layout->has_successors);
+	layout->unique = bms_union(layout->key, layout->constrained);
 	foreach_oid(index, RelationGetIndexList(table))
 		layout->needs_settings |= raft_index_needs_add(&layout->needs, index);
 	read_relations = list_concat_unique_oid(read_relations, layout->needs.relations);

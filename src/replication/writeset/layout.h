@@ -33,6 +33,7 @@ typedef struct RaftLayout
 	 * an insertion.
 	 */
 	Bitmapset  *unique;
+	Bitmapset  *constrained;	/* likewise, but without "key" */
 
 	/*
 	 * True if "key", by which other nodes find a row, comes from a unique index; false if it

@@ -23,16 +23,18 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
+#include "catalog/pg_db_role_setting.h"
 #include "common/file_perm.h"
 #include "common/file_utils.h"
 #include "common/ip.h"
 #include "libpq/ifaddr.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "postmaster/postmaster.h"
 #include "replication/ddl/libraries.h"
+#include "server/group/shared.h"
 #include "storage/fd.h"
+#include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/disk_reserve.h"
 #include "util/thread.h"
@@ -158,23 +160,6 @@ connect_to(int family, const char *host, const char *service)
 	return fd;
 }
 
-/* Returns the SQLSTATE of the first ErrorResponse among these messages, or "" if there is none. */
-static const char *
-find_sqlstate(const char *reply, size_t size)
-{
-	size_t		start = 0;
-	uint32		length;
-
-	for (; start + 5 < size && reply[start] != 'E'; start += 1 + (size_t) pg_ntoh32(length))
-		memcpy(&length, reply + start + 1, sizeof(length));
-	for (size_t field = start + 5; field < size; field += strlen(reply + field) + 1)
-	{
-		if (reply[field] == PG_DIAG_SQLSTATE)
-			return reply + field + 1;
-	}
-	return "";
-}
-
 /*
  * Judges the messages that a backend has sent to the probe of logins.  Returns 0 if it has got as
  * far as the authentication, or has refused us for a reason that says nothing against this server.
@@ -183,19 +168,20 @@ static int
 judge_login(const char *reply, size_t size)
 {
 	static const char *const harmless[] = {"28000", "28P01", "53300", "57P01", "57P03"};
-	const char *sqlstate = find_sqlstate(reply, size);
 
-	/* Only check_libraries() says something against a server that has asked for a password. */
 	if (size > 0 && reply[0] == 'R')
-		return strcmp(sqlstate, "58P01") == 0 ? ECONNABORTED : 0;
+		return 0;
 
 	/* report_fork_failure_to_client() sends a text where any other message has its length. */
 	if (size > 1 && reply[1] != '\0')
 		return EAGAIN;
-	for (size_t i = 0; i < lengthof(harmless); i++)
+	for (const char *field = reply + 5; field < reply + size; field += strlen(field) + 1)
 	{
-		if (strcmp(sqlstate, harmless[i]) == 0)
-			return 0;
+		for (size_t i = 0; field[0] == PG_DIAG_SQLSTATE && i < lengthof(harmless); i++)
+		{
+			if (strcmp(field + 1, harmless[i]) == 0)
+				return 0;
+		}
 	}
 	return ECONNABORTED;
 }
@@ -307,38 +293,38 @@ serves_probe(void)
 		strcmp(MyProcPort->user_name, PROBE_USER) == 0;
 }
 
-/* Raises FATAL if load_libraries() would not find one of those that a setting lists. */
-static void
-check_libraries(const char *setting, const char *directory)
-{
-	List	   *names;
-
-	if (setting == NULL || !SplitDirectoriesString(pstrdup(setting), ',', &names))
-		return;					/* such a mistake stops no login */
-	foreach_ptr(char, name, names)
-	{
-		if (!raft_has_library(first_dir_separator(name) != NULL ? name :
-							  psprintf("%s%s", directory, name)))
-			ereport(FATAL,
-					(errcode(ERRCODE_UNDEFINED_FILE), errmsg("a library for sessions is missing")));
-	}
-}
-
 void
 raft_probe_end_login(void)
 {
 	if (!serves_probe())
 		return;
 
-	/* Every login needs this catalog next, and may have to wait for its lock. */
+	/* Every login needs these catalogs next, and may have to wait for their locks. */
 	(void) raft_find_database(PROBE_USER);
-
-	/* We do not load them, since their initialization may need a database. */
-	check_libraries(session_preload_libraries_string, "");
-	check_libraries(local_preload_libraries_string, "$libdir/plugins/");
+	LockRelationOid(DbRoleSettingRelationId, AccessShareLock);
 	ereport(FATAL,
 			(errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
 			 errmsg("role name \"%s\" is reserved for raft_pg's test of logins", PROBE_USER)));
+}
+
+/*
+ * Returns true if load_libraries() would not find one of those that a setting lists.  We do not
+ * load them, since their initialization may need a database.
+ */
+static bool
+names_missing_library(const char *setting, const char *directory)
+{
+	List	   *names;
+
+	if (setting == NULL || !SplitDirectoriesString(pstrdup(setting), ',', &names))
+		return false;			/* such a mistake stops no login */
+	foreach_ptr(char, name, names)
+	{
+		if (!raft_has_library(first_dir_separator(name) != NULL ? name :
+							  psprintf("%s%s", directory, name)))
+			return true;
+	}
+	return false;
 }
 
 /*
@@ -351,6 +337,11 @@ raft_probe_filter_log(ErrorData *edata)
 	static const char message[] = "connection received: ";
 	char		packet[sizeof(uint32) + sizeof(probe_startup)];
 
+	/* Each probe ends with such an error, even if pg_hba.conf keeps it from the other hook. */
+	if (serves_probe() && edata->elevel == FATAL)
+		raft_shared->is_missing_library =
+			names_missing_library(session_preload_libraries_string, "") ||
+			names_missing_library(local_preload_libraries_string, "$libdir/plugins/");
 	if (serves_probe())
 		edata->output_to_server &= edata->elevel == PANIC;
 	else if (edata->elevel == LOG && edata->message_id != NULL &&

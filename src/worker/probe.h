@@ -68,7 +68,10 @@ extern int	raft_probe_start(RaftProbe *probe);
 /* For ClientAuthentication_hook: raises FATAL if the client is the probe of logins. */
 extern void raft_probe_end_login(void);
 
-/* For emit_log_hook: keeps the messages about that probe's connections out of the server log. */
+/*
+ * For emit_log_hook: keeps the messages about that probe's connections out of the server log.  When
+ * such a connection ends, sets RaftShared.is_missing_library.
+ */
 extern void raft_probe_filter_log(ErrorData *edata);
 
 #endif							/* RAFT_PROBE_H */

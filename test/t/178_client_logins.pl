@@ -70,11 +70,13 @@ is($reason, 'the postmaster does not answer', 'a leader whose logins hang hands 
 
 # --- logins fail after the authentication ---
 
-$second = $cluster->lead('b');
+$second = $cluster->lead('a');
 my $settings = $cluster->node($second)->data_dir . '/postgresql.conf';
 append_to_file($settings, "session_preload_libraries = 'plpgsql, uninstalled'\n");
 $cluster->node($second)->reload;
-is((successor($second))[1], 'logins fail', 'a leader without a library for sessions hands over');
+is( (successor($second))[1],
+	'a library for sessions is missing',
+	'a leader without such a library hands over');
 append_to_file($settings, "session_preload_libraries = 'plpgsql'\n");
 $cluster->node($second)->reload;
 

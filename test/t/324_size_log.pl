@@ -164,7 +164,12 @@ $error = $client->query('ALTER TABLE wide ALTER id TYPE bigint USING 1 / id')->{
 is($error->{C}, '54000',
 	'a rewrite of partitions that together exceed half of the log is refused at once');
 my ($needed) = ($error->{H} // '') =~ /"raft_pg.max_log_size" to at least (\d+MB)/;
-foreach my $change ('ALTER text TYPE int USING length(text)', 'DROP text, ALTER id TYPE bigint')
+foreach my $change (
+	'ALTER text TYPE int USING length(text)',
+	'DROP text, ALTER id TYPE bigint',
+	'ALTER text TYPE varchar(20) USING left(public.slim.text, 20)',
+	'ALTER id TYPE text USING md5(text), DROP text',
+	'ALTER text TYPE jsonb USING NULL')
 {
 	is(error("BEGIN; ALTER TABLE slim $change"), 'none', "a large table can shrink by $change");
 	error('ROLLBACK');
@@ -172,10 +177,29 @@ foreach my $change ('ALTER text TYPE int USING length(text)', 'DROP text, ALTER 
 is(error('VACUUM FULL slim'), 'none', 'VACUUM FULL, which sends no rows, is not refused');
 is(error(q{DELETE FROM slim WHERE text !~ '^1x'; ALTER TABLE slim ALTER id TYPE bigint}),
 	'none', 'dead rows do not count for a rewrite');
+$cluster->define(
+	q{CREATE TABLE narrow AS SELECT 0 AS id, md5(g::text) FROM generate_series(1, 5000) g});
+foreach my $change (
+	'ADD long text GENERATED ALWAYS AS (repeat(md5, 20)) STORED',
+	'ADD long text DEFAULT repeat(md5(random()::text), 20)',
+	'ALTER id TYPE text USING repeat(md5, 20)')
+{
+	like($client->query("BEGIN; ALTER TABLE narrow $change")->{error}{M},
+		qr/^rewrite of table/, "a small table is refused at once if it grows by $change");
+	error('ROLLBACK');
+}
+is( $client->run(
+		'BEGIN',
+		'CREATE SEQUENCE serial',
+		q{ALTER TABLE narrow ADD n text DEFAULT nextval('serial')},
+		'SELECT max(n::int) FROM narrow'),
+	5000,
+	'the estimate has no side effects');
+error('ROLLBACK');
 set('max_log_size', $needed // '4MB', $cluster->names);
 is(error('ALTER TABLE wide ALTER id TYPE bigint'),
 	'none', 'the setting that the refusal names allows the rewrite');
-$cluster->define('DROP TABLE wide, slim');
+$cluster->define('DROP TABLE wide, slim, narrow');
 set('max_log_size', '4MB', $cluster->names);
 
 end_unless_extra();

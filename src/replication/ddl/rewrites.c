@@ -6,7 +6,8 @@
  * The rows of a rewritten table are sent at COMMIT, which would fail only after the table has been
  * locked for the whole rewrite.  So when PostgreSQL creates the transient table, we estimate their
  * size from a sample.  The size of the files would not do, since they also hold dead rows and
- * dropped columns.  If the estimate is too low, COMMIT still refuses the transaction.
+ * dropped columns, and none of the new values.  If the estimate is too low, COMMIT still
+ * refuses the transaction.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,7 +19,9 @@
 #include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/tableam.h"
+#include "catalog/namespace.h"
 #include "miscadmin.h"
+#include "replication/ddl/new_values.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/replicated_tables.h"
 #include "server/tables/node.h"
@@ -30,6 +33,9 @@
 
 /* The number of pages that are read from each table. */
 #define SAMPLE_PAGES	1000
+
+/* We take no sample if the files would have to grow more than this many times to be too large. */
+#define MAX_GROWTH		64
 
 /* The factor by which an estimate may be wrong. */
 #define SAMPLE_ERROR	1.1
@@ -44,7 +50,9 @@ typedef struct AlteredTable
 /* The state of one ALTER TABLE. */
 typedef struct Statement
 {
-	MemoryContext context;		/* holds "tables" */
+	const AlterTableStmt *node;
+	MemoryContext context;		/* holds the next two */
+	RaftNewValues *new_values;	/* NULL if no column of the named table has changed */
 	HTAB	   *tables;			/* AlteredTable; NULL if there is none */
 	bool		is_checked;		/* the first rewrite has begun */
 } Statement;
@@ -64,6 +72,7 @@ raft_rewrites_utility(const RaftUtility *call)
 		raft_utility_next(call);
 		return;
 	}
+	own.node = (const AlterTableStmt *) call->planned->utilityStmt;
 	own.context = raft_context_create("raft_pg rewrites");
 	statement = is_alter_table ? &own : NULL;
 	PG_TRY();
@@ -97,13 +106,15 @@ note_table(Oid oid)
 	context = MemoryContextSwitchTo(statement->context);
 	altered = hash_search(statement->tables, &oid, HASH_ENTER, NULL);
 	altered->stored = CreateTupleDescCopy(RelationGetDescr(table));
+	if (oid == RangeVarGetRelid(statement->node->relation, NoLock, true))
+		statement->new_values = raft_new_values_begin(statement->node, table);
 	MemoryContextSwitchTo(context);
 	relation_close(table, NoLock);
 }
 
 /*
  * Returns about how many bytes a stored row will take in a write set, once it has the columns in
- * "next".  We assume that a value keeps its size if it has a variable length before and after.
+ * "next".  A value of variable length counts with its old size, or as empty if that was fixed.
  */
 static uint64
 row_size(HeapTuple row, TupleDesc stored, TupleDesc next)
@@ -127,34 +138,6 @@ row_size(HeapTuple row, TupleDesc stored, TupleDesc next)
 	return size;
 }
 
-/* Estimates the bytes of a table's rows in a write set, from evenly spaced pages. */
-static double
-sample_table(Relation table, TupleDesc stored)
-{
-	uint64		pages = RelationGetNumberOfBlocks(table);
-	uint64		n = Min(pages, SAMPLE_PAGES);
-	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
-	double		size = 0;
-
-	for (uint64 i = 0; i < n; i++)
-	{
-		CHECK_FOR_INTERRUPTS();
-		for (int item = FirstOffsetNumber; item <= MaxHeapTuplesPerPage; item++)
-		{
-			ItemPointerData tid;
-			HeapTuple	row;
-
-			ItemPointerSet(&tid, i * pages / n, item);
-			if ((row = raft_table_fetch(table, tid, snapshot)) == NULL)
-				continue;
-			size += row_size(row, stored, RelationGetDescr(table));
-			heap_freetuple(row);
-		}
-	}
-	UnregisterSnapshot(snapshot);
-	return n == 0 ? 0 : size * pages / n;
-}
-
 /* Returns the bytes in the files of a table and of its TOAST table. */
 static double
 file_size(Relation table)
@@ -169,6 +152,61 @@ file_size(Relation table)
 		relation_close(toast, NoLock);
 	}
 	return pages * BLCKSZ;
+}
+
+/* Returns the visible rows of a page. */
+static List *
+read_page(Relation table, BlockNumber page, Snapshot snapshot)
+{
+	List	   *rows = NIL;
+
+	for (int item = FirstOffsetNumber; item <= MaxHeapTuplesPerPage; item++)
+	{
+		ItemPointerData tid;
+		HeapTuple	row;
+
+		ItemPointerSet(&tid, page, item);
+		if ((row = raft_table_fetch(table, tid, snapshot)) != NULL)
+			rows = lappend(rows, row);
+	}
+	return rows;
+}
+
+/* Estimates the bytes of a table's rows in a write set, from evenly spaced pages. */
+static double
+sample_table(Relation table, TupleDesc stored)
+{
+	uint64		pages = RelationGetNumberOfBlocks(table);
+	uint64		n = Min(pages, SAMPLE_PAGES);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	double		size = 0;
+	double		before = 0;
+	double		growth = 0;
+
+	for (uint64 i = 0; i < n; i++)
+	{
+		List	   *rows = read_page(table, i * pages / n, snapshot);
+		int			n_rows = list_length(rows);
+
+		CHECK_FOR_INTERRUPTS();
+		foreach_ptr(HeapTupleData, row, rows)
+			size += row_size(row, stored, RelationGetDescr(table));
+
+		/* Expressions can be costly, so one row stands for its page. */
+		if (n_rows > 0 && statement->new_values != NULL)
+		{
+			HeapTuple	row = list_nth(rows, i % n_rows);
+
+			before += (double) n_rows * row_size(row, stored, RelationGetDescr(table));
+			growth += (double) n_rows * raft_new_values_growth(statement->new_values, row, stored);
+		}
+		list_free_deep(rows);
+	}
+	UnregisterSnapshot(snapshot);
+
+	/* The sample may have met one of a few huge values. */
+	size = n == 0 ? 0 : Min(size * pages / n, file_size(table));
+	return before == 0 ? size : size * (before + growth) / before;
 }
 
 /*
@@ -191,13 +229,7 @@ total_size(Oid first, bool samples)
 			continue;
 		if (table->rd_tableam == GetHeapamTableAmRoutine() &&
 			(altered->oid == first || raft_is_replicated(altered->oid)))
-		{
-			double		size = file_size(table);
-			double		sampled = samples ? sample_table(table, altered->stored) : size;
-
-			/* The sample may have met one of a few huge values. */
-			total += Min(sampled, size);
-		}
+			total += samples ? sample_table(table, altered->stored) : file_size(table);
 		relation_close(table, NoLock);
 	}
 	return total;
@@ -212,8 +244,11 @@ check_size(Oid table)
 	double		size;
 
 	note_table(table);
-	if (total_size(table, false) <= limit ||
-		(size = total_size(table, true)) <= limit * SAMPLE_ERROR)
+	if (total_size(table, false) * MAX_GROWTH <= limit)
+		return;
+	if (statement->new_values != NULL)
+		raft_new_values_prepare(statement->new_values);
+	if ((size = total_size(table, true)) <= limit * SAMPLE_ERROR)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
@@ -234,7 +269,7 @@ raft_rewrites_object_access(ObjectAccessType access, Oid relation, int column)
 		return;
 
 	/* PostgreSQL calls the hook before a change of a column becomes visible. */
-	if (column > 0 && (access == OAT_POST_CREATE || access == OAT_POST_ALTER))
+	if (column > 0)
 		note_table(relation);
 	if (column != 0 || access != OAT_POST_CREATE)
 		return;

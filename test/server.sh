@@ -459,13 +459,16 @@ prepare_commit()
 prepare_release()
 {
     local commit commit_bin COVERAGE= WITHOUT_LTO=1 record=$work/release-$1.bin
+    local flags='-O0 -g1 -MD'
 
+    # That commit is compiled as C11, but the headers of PostgreSQL 19 may use this keyword of C23.
+    [ "$1" != format_0 ] || flags+=' -Dtypeof_unqual=__typeof__'
     commit=$(<"$top/test/released/$1")
     has_commit "$commit" || return 0
     (
         flock 6
         [ -s "$record" ] ||
-            { prepare_commit "$commit" "release-$1" 'COPT=-O0 -g1 -MD' && echo "$commit_bin" >"$record"; }
+            { prepare_commit "$commit" "release-$1" "COPT=$flags" && echo "$commit_bin" >"$record"; }
     ) 6>"$work/release-$1.lock" && released_bin=$(<"$record")
 }
 

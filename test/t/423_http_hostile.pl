@@ -41,7 +41,7 @@ is(scalar(grep { $cluster->process_titled($_, 'raft_pg http') } qw(b c)), 0, 'wi
 like(error('c', "ALTER SYSTEM SET raft_pg.http_listen = '$_'"), qr/^22023/, "ALTER SYSTEM refuses $_")
   foreach qw(:80 host host: host:0 host:65536 host:http ::1:80 []:80 http://host:80), 'a:1,b:2';
 is(error('c', "ALTER SYSTEM SET raft_pg.http_listen = '$_'"), '', "ALTER SYSTEM accepts $_")
-  foreach qw([::1]:8008 *:8008 localhost:8008);
+  foreach qw([::1]:8008 *:8008 localhost:8008), ' localhost : 8008, ';
 is(run($leader, 'SELECT problem FROM raft_check() EXCEPT SELECT $$pending restart$$'), '',
 	'raft_check() lets each server have its own address');
 

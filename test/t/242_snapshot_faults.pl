@@ -267,6 +267,19 @@ is($client->answer->{error}{M}, undef, 'a snapshot outlasts a long stretch of de
 $cluster->execute($other, $_)
   foreach 'ALTER SYSTEM RESET raft_pg.snapshot_timeout', 'SELECT pg_reload_conf()';
 $cluster->define('DROP TABLE history');
+
+$cluster->define(
+	q{SELECT lo_from_bytea(7, string_agg(sha256(int4send(g)), '')) FROM generate_series(1, 30000) g;
+	  SELECT lo_from_bytea(8, 'kept')});
+$cluster->define('SELECT lo_unlink(7)');
+$cluster->catch_up;
+$source->set('odd_gap', 'wait');
+$client = start_repair();
+ok($source->wait_reached('odd_gap'), 'the pages of large objects are read in the same way');
+$source->clear('odd_gap');
+is($client->answer->{error}{M} // sql($other, q{SELECT encode(lo_get(8), 'escape')}),
+	'kept', 'they arrive');
+$cluster->define('SELECT lo_unlink(8)');
 $spoiled = spoil();
 
 # --- nobody wants it any more ---

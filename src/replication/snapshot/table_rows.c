@@ -101,15 +101,23 @@ read_row(void *argument, Datum *values, bool *nulls)
 	return true;
 }
 
+/* Asks the source for the rows of its table "oid", and prepares to decode them for our table. */
+static void
+begin_rows(Rows *rows, Relation table, Oid oid)
+{
+	*rows = (Rows) {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
+	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, oid));
+	check_format(read_batch(rows));
+	(void) raft_decode_columns(&rows->decoder, table);
+}
+
 void
 raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 {
 	MemoryContext context = raft_context_enter("raft_pg table");
-	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
+	Rows		rows;
 
-	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->oid));
-	check_format(read_batch(&rows));
-	(void) raft_decode_columns(&rows.decoder, table);
+	begin_rows(&rows, table, item->oid);
 	raft_applying_note_frozen();
 	raft_storage_load(table, read_row, &rows);
 	raft_context_leave(context);
@@ -118,40 +126,61 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 /* --- large objects --- */
 
 /*
- * The queries that read the source's large objects.
- *
- * They read the catalogs directly.  That is allowed to pg_read_all_data, whereas lo_get() is not,
- * and it preserves the holes in sparse objects.  On this node we delete and insert catalog rows
- * rather than truncate, so readers are not blocked, and see the old objects until we commit.
+ * We read the source's large objects directly from the catalogs.  That is allowed to
+ * pg_read_all_data, whereas lo_get() is not, and it preserves the holes in sparse objects.  On this
+ * node we delete and insert catalog rows rather than truncate, so readers are not blocked, and see
+ * the old objects until we commit.
  * Comments and security labels on large objects arrive with the other catalog rows.
  */
 #define OBJECTS \
 	"SELECT oid, " RAFT_SCHEMA ".large_object_roles(oid) FROM pg_catalog.pg_largeobject_metadata"
-#define PAGES		"SELECT loid, pageno, data FROM pg_catalog.pg_largeobject"
 #define PAGE_SIZE_QUERY	"SELECT large_object_chunk_size FROM pg_catalog.pg_control_init()"
 
-/*
- * Fetches the source's rows of "catalog", which is pg_largeobject or pg_largeobject_metadata, and
- * inserts them into that catalog on this node.  Resets the current memory context after each row.
- */
+/* Creates the source's large objects here.  Resets the current memory context after each. */
 static void
-copy_rows(Oid catalog)
+copy_objects(void)
 {
-	StringInfoData fields[3];
+	StringInfoData fields[2];
 
-	raft_remote_copy(catalog == LargeObjectRelationId ? PAGES : OBJECTS);
-	while (raft_remote_copy_row(fields, catalog == LargeObjectRelationId ? 3 : 2))
+	raft_remote_copy(OBJECTS);
+	while (raft_remote_copy_row(fields, lengthof(fields)))
 	{
-		Oid			object = pq_getmsgint(&fields[0], sizeof(Oid));
-
-		if (catalog == LargeObjectRelationId)
-			raft_large_object_insert_page(object, (int32) pq_getmsgint(&fields[1], sizeof(int32)),
-										  fields[2].data, (uint32) fields[2].len);
-		else
-			raft_large_object_create(object, &fields[1]);
+		raft_large_object_create(pq_getmsgint(&fields[0], sizeof(Oid)), &fields[1]);
 		MemoryContextReset(CurrentMemoryContext);
 		CHECK_FOR_INTERRUPTS();
 	}
+	CommandCounterIncrement();
+}
+
+/*
+ * Copies their contents.  Unlike a query, raft.stored_rows() keeps the connection alive while it
+ * reads dead rows.
+ */
+static void
+copy_pages(void)
+{
+	Relation	catalog = table_open(LargeObjectRelationId, RowExclusiveLock);
+	MemoryContext context;
+	Datum		values[Natts_pg_largeobject];
+	bool		nulls[Natts_pg_largeobject];
+	Rows		rows;
+
+	begin_rows(&rows, catalog, LargeObjectRelationId);
+	context = raft_context_enter("raft_pg row");
+	while (read_row(&rows, values, nulls))
+	{
+		bytea	   *data;
+
+		check_format(memchr(nulls, true, sizeof(nulls)) == NULL);
+		data = DatumGetByteaPP(values[Anum_pg_largeobject_data - 1]);
+		raft_large_object_insert_page(DatumGetObjectId(values[Anum_pg_largeobject_loid - 1]),
+									  DatumGetInt32(values[Anum_pg_largeobject_pageno - 1]),
+									  VARDATA_ANY(data), VARSIZE_ANY_EXHDR(data));
+		MemoryContextReset(CurrentMemoryContext);
+		CHECK_FOR_INTERRUPTS();
+	}
+	raft_context_leave(context);
+	table_close(catalog, NoLock);
 	CommandCounterIncrement();
 }
 
@@ -194,7 +223,7 @@ raft_rows_copy_large_objects(void)
 	remove_rows(LargeObjectMetadataRelationId, context);
 	remove_rows(LargeObjectRelationId, context);
 	MemoryContextSwitchTo(context);
-	copy_rows(LargeObjectMetadataRelationId);
-	copy_rows(LargeObjectRelationId);
+	copy_objects();
+	copy_pages();
 	raft_context_leave(context);
 }

@@ -288,6 +288,7 @@ reports("$odd unreachable; $cache",
 	'a silent server is reported once, and all groups are still checked');
 $cluster->resume($odd);
 set(q{'work_mem', NULL});
+reports($cache, 'it is no longer reported when its streams are open again');
 
 my $locker = $cluster->client($odd);
 $locker->run('SET raft_pg.local_writes = on', 'BEGIN', 'LOCK pg_tablespace');

@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use RaftDatabases;
+use RaftInjection;
 use RaftShorthand qw(run error error_of log_of);
 use Test::More;
 
@@ -52,7 +53,18 @@ $client->send_query('DROP DATABASE shop');
 $cluster->wait_for($leader,
 	q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DROP DATABASE' AND (state = 'idle' OR wait_event_type = 'Extension')}
 );
-run($follower, 'SELECT raft_start()', 'shop');
+
+# While that node starts, its server must not seem fit to lead all groups.
+my $stop    = RaftInjection->new($cluster, $follower);
+my $starter = $cluster->client($follower, dbname => 'shop');
+
+$stop->set('opened', 'wait');
+$starter->send_query('SELECT raft_start()');
+$stop->wait_reached('opened');
+run($leader, 'SELECT pg_sleep(2)');
+$stop->clear('opened');
+$starter->answer;
+$starter->close;
 is(RaftDatabases::describe($client->answer),
 	'ok', 'DROP DATABASE waits until its database has a leader');
 $cluster->settle;

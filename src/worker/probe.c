@@ -308,8 +308,8 @@ raft_probe_end_login(void)
 }
 
 /*
- * Returns true if load_libraries() would not find one of those that a setting lists.  We do not
- * load them, since their initialization may need a database.
+ * Returns true if load_libraries() would not find one of those that a setting lists, or not in the
+ * directory to which it is restricted.  We do not load them, since their initialization may need a database.
  */
 static bool
 names_missing_library(const char *setting, const char *directory)
@@ -320,8 +320,10 @@ names_missing_library(const char *setting, const char *directory)
 		return false;			/* such a mistake stops no login */
 	foreach_ptr(char, name, names)
 	{
-		if (!raft_has_library(first_dir_separator(name) != NULL ? name :
-							  psprintf("%s%s", directory, name)))
+		const char *path = first_dir_separator(name) != NULL ? name :
+			psprintf("%s%s", directory, name);
+
+		if (strncmp(path, directory, strlen(directory)) != 0 || !raft_has_library(path))
 			return true;
 	}
 	return false;

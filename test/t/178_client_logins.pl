@@ -72,7 +72,7 @@ is($reason, 'the postmaster does not answer', 'a leader whose logins hang hands 
 
 $second = $cluster->lead('a');
 my $settings = $cluster->node($second)->data_dir . '/postgresql.conf';
-append_to_file($settings, "session_preload_libraries = 'plpgsql, uninstalled'\n");
+append_to_file($settings, "session_preload_libraries = 'plpgsql, \"\"'\n");
 $cluster->node($second)->reload;
 is( (successor($second))[1],
 	'a library for sessions is missing',

@@ -13,6 +13,7 @@
  */
 #include "replication/ddl/libraries.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "catalog/pg_depend.h"
@@ -106,6 +107,15 @@ is_searched_for(const char *name)
 	return first_dir_separator(name) == NULL;
 }
 
+/* Returns true if we can read this path, and it is no directory. */
+static bool
+is_readable_file(const char *path)
+{
+	struct stat status;
+
+	return access(path, R_OK) == 0 && stat(path, &status) == 0 && !S_ISDIR(status.st_mode);
+}
+
 bool
 raft_has_library(const char *name)
 {
@@ -119,8 +129,8 @@ raft_has_library(const char *name)
 			path = psprintf("%s%s", pkglib_path, path + strlen("$libdir"));
 
 		/* The name may have another suffix, such as that of a version. */
-		if (access(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX), R_OK) == 0 ||
-			access(psprintf("%s/%s", path, library_name(name)), R_OK) == 0)
+		if (is_readable_file(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX)) ||
+			is_readable_file(psprintf("%s/%s", path, library_name(name))))
 			return true;
 	}
 	return false;

@@ -468,7 +468,8 @@ prepare_release()
     (
         flock 6
         [ -s "$record" ] ||
-            { prepare_commit "$commit" "release-$1" "COPT=$flags" && echo "$commit_bin" >"$record"; }
+            { prepare_commit "$commit" "release-$1" "COPT=$flags" &&
+                echo "$commit_bin" >"$record"; }
     ) 6>"$work/release-$1.lock" && released_bin=$(<"$record")
 }
 

@@ -309,7 +309,8 @@ raft_probe_end_login(void)
 
 /*
  * Returns true if load_libraries() would not find one of those that a setting lists, or not in the
- * directory to which it is restricted.  We do not load them, since their initialization may need a database.
+ * directory to which it is restricted.  We do not load them, since their initialization may need a
+ * database.
  */
 static bool
 names_missing_library(const char *setting, const char *directory)

@@ -296,12 +296,15 @@ is( $cluster->value(
 reconnect;
 foreach my $name (qw(dynamic_library_path zero_damaged_pages))
 {
+	my $value = $name eq 'dynamic_library_path' ? q{'$libdir:/opt'} : 'on';
+
 	like(
 		$client->errors(
 			join ';',
 			'RESET ROLE; TRUNCATE audit',
 			function('hidden(int)', "current_setting('$name')"),
-			"CREATE INDEX ON audit (hidden(i)); SET LOCAL $name = on; INSERT INTO audit VALUES (2)"),
+			"CREATE INDEX ON audit (hidden(i)); SET LOCAL $name = $value",
+			'INSERT INTO audit VALUES (2)'),
 		qr/^0A000 an index cannot depend on this session's value/,
 		"a write is refused if a function reads what followers must not get: $name");
 }

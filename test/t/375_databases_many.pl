@@ -32,7 +32,10 @@ sub logged
 # The postmaster has touched all shared memory that is resident before it is used.
 my ($postmaster) = slurp_file($cluster->node($leader)->data_dir . '/postmaster.pid') =~ /^(\d+)/;
 my ($kilobytes)  = slurp_file("/proc/$postmaster/status") =~ /^RssShmem:\s*(\d+)/m;
-cmp_ok($kilobytes / 256, '<', 1024, 'of 256 possible groups, each takes less than 1 MB unused');
+
+# Most of it is the lock tables for the groups' processes, which are twice as large in version 19.
+my $megabytes = $cluster->node($leader)->pg_version >= 19 ? 1.5 : 1;
+cmp_ok($kilobytes / 256, '<', 1024 * $megabytes, 'each of 256 possible groups takes little');
 
 $cluster->value($leader, "CREATE DATABASE $_") foreach @databases[ 1 .. $#databases ];
 is(scalar(split ' ', $cluster->settle), 32, 'all servers have all databases');

@@ -179,7 +179,7 @@ my @source = ('--source-server', $cluster->node($leader)->connstr('app'));
 system_or_bail('pg_rewind', '--no-sync', '-D', $copy->data_dir, @source);
 like(
 	(run_command([ 'pg_controldata', $copy->data_dir ]))[0],
-	qr{Minimum recovery ending location: +0/[1-9A-F]},
+	qr{Minimum recovery ending location: +0/0*[1-9A-F]},
 	"pg_rewind gets the server's LSN, not a position");
 
 # --- a server's slots beside failover slots ---

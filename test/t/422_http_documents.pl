@@ -127,12 +127,15 @@ $reader->close;
 
 # --- names of databases ---
 
+# PostgreSQL 19 allows no line break in the name.
+my ($control, $hex) = $cluster->node($leader)->pg_version >= 19 ? ("\t", '09') : ("\n", '0a');
+
 $cluster->client($leader, dbname => 'postgres', client_encoding => 'LATIN1')
-  ->run(qq{CREATE DATABASE "<b>""\\\n\xc3\xa9"}, qq{CREATE DATABASE "caf\xe9"});
+  ->run(qq{CREATE DATABASE "<b>""\\$control\xc3\xa9"}, qq{CREATE DATABASE "caf\xe9"});
 $http->becomes(
 	sub { join ' ', $http->samples($leader, '^raft_pg_(term|takeover)') =~ /database=("(?:<|caf)\S*")\}/g },
-	join(' ', (qq{"<b>\\"\\\\\\\\x0a\xc3\xa9"}, q{"caf\\\\xe9"}) x 2),
-	'/metrics escapes quotes, line breaks and bytes that are not UTF-8');
+	join(' ', (qq{"<b>\\"\\\\\\\\x$hex\xc3\xa9"}, q{"caf\\\\xe9"}) x 2),
+	'/metrics escapes quotes, control characters and bytes that are not UTF-8');
 $cluster->client($leader, dbname => "caf\xe9")->run('CREATE UNLOGGED TABLE cache AS SELECT 1');
 
 # --- a server that is gone ---

@@ -183,7 +183,7 @@ raft_idle_heartbeat_interval(void)
 static PriorityClass
 class_of(RaftGroup *group, RaftGroup *main_group)
 {
-	bool		is_follower = raft_group_role(group) != RAFT_LEADER && raft_group_leader(group) != 0;
+	bool		follows = raft_group_role(group) != RAFT_LEADER && raft_group_leader(group) != 0;
 	RaftLeadership leadership;
 
 	if (group != main_group)
@@ -200,7 +200,7 @@ class_of(RaftGroup *group, RaftGroup *main_group)
 		 * A node that starts does not know yet whether its group has a leader.  If it has none,
 		 * our server must not look better than the one that leads the main group.
 		 */
-		if (other != group && is_follower && raft_replicates_server() &&
+		if (other != group && follows && raft_replicates_server() &&
 			(other->state == RAFT_GROUP_STARTING ||
 			 (other->state == RAFT_GROUP_RUNNING && raft_group_term(other) == 0)))
 			return CLASS_AVOIDED;

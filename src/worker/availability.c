@@ -292,7 +292,7 @@ probe_trouble(RaftAvailability *state, const RaftProbe *probe)
 		return waited >= PROBE_TIMEOUT ? "the postmaster does not answer" :
 			error == EAGAIN ? "the postmaster cannot fork new processes" :
 			error != 0 ? "logins fail" :
-			raft_shared->is_missing_library ? "a library for sessions is missing" : NULL;
+			raft_shared->is_missing_library ? "sessions cannot load a library" : NULL;
 	if (raft_disk_timeout_ms > 0 && waited >= Max(PROBE_TIMEOUT, raft_disk_timeout_ms / CHECK_MS))
 		return psprintf("the disk of directory \"%s\" does not answer", probe->path);
 	return error == 0 ? NULL :

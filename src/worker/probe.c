@@ -15,6 +15,7 @@
 /* Avoid needing GSSAPI's headers: struct Port has the same layout without ENABLE_GSS. */
 #undef ENABLE_GSS
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>
@@ -308,9 +309,23 @@ raft_probe_end_login(void)
 }
 
 /*
- * Returns true if load_libraries() would not find one of those that a setting lists, or not in the
- * directory to which it is restricted.  We do not load them, since their initialization may need a
- * database.
+ * Returns true if a file is a library for this major version.  We do not call its _PG_init(), which
+ * may need a database.  It stays open, since the next one may need its symbols.
+ */
+static bool
+is_loadable(const char *file)
+{
+	void	   *handle = file == NULL ? NULL : dlopen(file, RTLD_LAZY | RTLD_GLOBAL);
+	PGModuleMagicFunction magic = handle == NULL ? NULL :
+		(PGModuleMagicFunction) dlsym(handle, PG_MAGIC_FUNCTION_NAME_STRING);
+
+	/* In all versions, a Pg_magic_struct begins with its size and the version. */
+	return magic != NULL && ((const int *) magic())[1] == PG_VERSION_NUM / 100;
+}
+
+/*
+ * Returns true if load_libraries() would fail for one of those that a setting lists.  They must be
+ * in "directory", unless that is empty.
  */
 static bool
 names_missing_library(const char *setting, const char *directory)
@@ -324,7 +339,8 @@ names_missing_library(const char *setting, const char *directory)
 		const char *path = first_dir_separator(name) != NULL ? name :
 			psprintf("%s%s", directory, name);
 
-		if (strncmp(path, directory, strlen(directory)) != 0 || !raft_has_library(path))
+		if (strncmp(path, directory, strlen(directory)) != 0 ||
+			!is_loadable(raft_library_file(path)))
 			return true;
 	}
 	return false;

@@ -6,6 +6,7 @@ use warnings;
 
 use PostgreSQL::Test::Utils;
 use RaftDatabases;
+use RaftPreload;
 use RaftShorthand qw(log_of);
 use Test::More;
 
@@ -70,15 +71,21 @@ is($reason, 'the postmaster does not answer', 'a leader whose logins hang hands 
 
 # --- logins fail after the authentication ---
 
-$second = $cluster->lead('a');
-my $settings = $cluster->node($second)->data_dir . '/postgresql.conf';
-append_to_file($settings, "session_preload_libraries = 'plpgsql, \"\"'\n");
-$cluster->node($second)->reload;
-is( (successor($second))[1],
-	'a library for sessions is missing',
-	'a leader without such a library hands over');
-append_to_file($settings, "session_preload_libraries = 'plpgsql'\n");
-$cluster->node($second)->reload;
+# ALTER SYSTEM stores an empty list as an empty name.  The other file is no module of PostgreSQL.
+foreach my $case ([ a => '""' ], [ b => RaftPreload::compile('quick_exit') ])
+{
+	my ($name, $library) = @$case;
+	my $node = $cluster->node($cluster->lead($name));
+
+	$node->append_conf('postgresql.conf', "session_preload_libraries = 'plpgsql, $library'");
+	$node->reload;
+	is( (successor($name))[1],
+		'sessions cannot load a library',
+		"leader $name hands over if sessions cannot load a library");
+	$node->append_conf('postgresql.conf', "session_preload_libraries = 'plpgsql'");
+	$node->reload;
+	$cluster->settle;
+}
 
 # --- logins fail ---
 

@@ -116,24 +116,28 @@ is_readable_file(const char *path)
 	return access(path, R_OK) == 0 && stat(path, &status) == 0 && !S_ISDIR(status.st_mode);
 }
 
-bool
-raft_has_library(const char *name)
+char *
+raft_library_file(const char *name)
 {
 	char	   *path = is_searched_for(name) ? psprintf("%s:", Dynamic_library_path) :
 		psprintf("%.*s:", (int) (last_dir_separator(name) - name), name);
 
 	for (char *end; (end = strchr(path, ':')) != NULL; path = end + 1)
 	{
+		char	   *file;
+
 		*end = '\0';
 		if (strncmp(path, "$libdir", strlen("$libdir")) == 0)
 			path = psprintf("%s%s", pkglib_path, path + strlen("$libdir"));
+		file = psprintf("%s/%s%s", path, library_name(name), DLSUFFIX);
 
 		/* The name may have another suffix, such as that of a version. */
-		if (is_readable_file(psprintf("%s/%s%s", path, library_name(name), DLSUFFIX)) ||
-			is_readable_file(psprintf("%s/%s", path, library_name(name))))
-			return true;
+		if (!is_readable_file(file))
+			file = psprintf("%s/%s", path, library_name(name));
+		if (is_readable_file(file))
+			return file;
 	}
-	return false;
+	return NULL;
 }
 
 bool

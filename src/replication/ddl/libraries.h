@@ -21,10 +21,11 @@
 extern void raft_libraries_require(const RaftChanges *changes);
 
 /*
- * Returns true if this server can read a library, which is named as in pg_proc.probin.  Looks in
+ * Returns the readable file of a library, which is named as in pg_proc.probin, or NULL.  Looks in
  * dynamic_library_path if PostgreSQL would, and otherwise in the directory that the name has.
  */
-extern bool raft_has_library(const char *name);
+extern char *raft_library_file(const char *name);
+#define raft_has_library(name) (raft_library_file(name) != NULL)
 
 /* Returns true if a value of shared_preload_libraries has a library of this name, in any directory. */
 extern bool raft_lists_library(const char *list, const char *name);

@@ -46,7 +46,7 @@ check_http_listen(char **newval, void **extra, GucSource source)
 	char	   *host;
 	char	   *port;
 
-	(void) raft_trim_setting(newval, extra, source);
+	raft_trim_setting(*newval);
 	if ((*newval)[0] == '\0')
 		return true;
 	if (!raft_http_split_address(*newval, &host, &port))

@@ -289,9 +289,9 @@ reports("$odd unreachable; $cache",
 $cluster->resume($odd);
 set(q{'work_mem', NULL});
 
-# No login needs this view.
+# Only the checks read this view.
 my $locker = $cluster->client($odd);
-$locker->run('SET raft_pg.local_writes = on', 'BEGIN', 'LOCK pg_ident_file_mappings');
+$locker->run('SET raft_pg.local_writes = on', 'BEGIN', 'LOCK pg_stat_archiver');
 reports("$odd not checked; $cache",
 	'a server whose checks take too long is not called unreachable');
 $locker->close;

@@ -20,6 +20,7 @@
 #include "commands/sequence.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/table_storage.h"
 #include "utils/pgstat_internal.h"
@@ -330,6 +331,8 @@ raft_attoptions_set_version(Datum options, bool isnull, XLogRecPtr version)
 void
 raft_renew_column_versions(Relation relation, AttrNumber first)
 {
+	/* That function opens the catalog without a lock. */
+	LockRelationOid(AttributeRelationId, RowExclusiveLock);
 	SetAttributeVersions(relation, first, GetNextAttributeVersion());
 }
 
